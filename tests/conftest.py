@@ -47,6 +47,16 @@ if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ soc
 # Leave such contexts to process exit.
 zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
+# pytest shows the values of a failed assertion only in test modules and in helpers that are listed here.
+pytest.register_assert_rewrite(
+    "tests.node.local_rpc",
+    "tests.support.course_imports",
+    "tests.support.numeric_questions",
+    "tests.support.shell",
+    "tests.upgrade.golden.opening",
+    "tests.upgrade.updated_school",
+)
+
 DEFAULT_SEED = 1
 
 

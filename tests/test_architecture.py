@@ -116,6 +116,21 @@ def may_import(path: str, name: str) -> bool:
     return path.startswith(tuple(allowed))
 
 
+def test_nothing_imports_from_a_test_module() -> None:
+    """Shared helpers belong in `tests/support/`, or in a helper module beside the tests that use them.
+
+    The text is searched instead of the syntax tree, to include the scripts that tests pass to subprocesses.
+    """
+    import_from_tests = re.compile(r"import tests\.[\w.]+|from tests[\w.]* import (?:\([^)]*\)|[\w, ]+)")
+    offenders = [
+        f"{module.relative_to(ROOT)}: {statement}"
+        for module in (ROOT / "tests").rglob("*.py")
+        for statement in import_from_tests.findall(module.read_text("utf-8"))
+        if re.search(r"\btest_", statement)
+    ]
+    assert offenders == []
+
+
 DELETE_FUNCTIONS = {"unlink", "rmdir", "rmtree", "removedirs", "renames"}
 OS_MOVE_FUNCTIONS = {"remove", "rename", "replace", "move"}
 

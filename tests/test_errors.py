@@ -24,7 +24,7 @@ from lms_desktop.protocol.local import ActiveAlarm, CatchUp
 from lms_desktop.protocol.peers import GetReadIndex
 from lms_desktop.wire import WireError, decode, encode
 from tests.node.endpoints import connected_endpoints
-from tests.node.transport.test_local_server import serving
+from tests.node.local_rpc import serving
 from tests.support.timeouts import WAIT_S
 
 MISSING = translatable("Entry {index} is missing from the backup", index=1200)

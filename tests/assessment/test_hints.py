@@ -19,7 +19,7 @@ from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.import_export.questions.conversion import fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.wire import encode, required_version
-from tests.import_export.test_questions import only, read, write_moodle_xml
+from tests.support.question_formats import only, read, write_moodle_xml
 from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
 

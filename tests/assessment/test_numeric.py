@@ -1,7 +1,6 @@
 """Numeric answers are scored by the author's settings. Anything else that is typed needs review."""
 
 from fractions import Fraction
-from typing import Any
 
 import pytest
 from hypothesis import given
@@ -20,23 +19,7 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, Numeric
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE
 from lms_desktop.wire import at_version, decode, encode, required_version
-
-METRES = (NumericUnit("m"), NumericUnit("metres"), NumericUnit("cm", "100"))
-HALF = FULL_CREDIT // 2
-
-
-def number(key: str, tolerance: str = "0", **settings: Any) -> Numeric:
-    return Numeric((NumericAnswer(key).with_tolerance(tolerance),), **settings)
-
-
-def check(body: Numeric, right: str = "", wrong: str = "", review: str = "", half: str = "") -> None:
-    """Score answers that are separated by semicolons. Students are warned of exactly those in `review`."""
-    body.validate("")
-    groups = {1: right, 0: wrong, None: review, 0.5: half}
-    expected = {text: result for result, texts in groups.items() for text in texts.split(";") if text}
-    assert {text: body.evaluate(Response(0, (text,))).fraction for text in expected} == expected
-    warned = {text for text in expected if read_input(text, body.fields()[0], NO_LOCALE).is_unreadable}
-    assert warned == {text for text, result in expected.items() if result is None}
+from tests.support.numeric_questions import HALF, METRES, check, number
 
 
 @pytest.mark.parametrize(

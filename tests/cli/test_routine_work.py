@@ -1,7 +1,6 @@
 """The commands for routine work, against real nodes."""
 
 import asyncio
-import csv
 import errno
 import json
 import os
@@ -9,7 +8,7 @@ import subprocess
 import sys
 from datetime import date
 from pathlib import Path
-from typing import IO, Any
+from typing import IO
 
 import pytest
 
@@ -28,7 +27,6 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.records import delete_records, load_records, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
-from lms_desktop.client.signin import open_invitation
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.import_history import ImportHistory
@@ -41,12 +39,10 @@ from tests.support.attendance import mark_lesson
 from tests.support.course_exports import canvas_course, pack
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
+from tests.support.shell import HEADER, IMPORT, ROSTER, Shell, read_csv
 
 pytestmark = pytest.mark.integration
 
-HEADER = "username,name,role,class\n"
-ROSTER = HEADER + "zoe,Zoë Quist,student,7A\nlayla,ليلى حسن,student,7A\nravi,रवि शर्मा,student,7A\n"
-IMPORT = "roster import roster.csv --invitations codes"
 LAUNCHER = """
 import sys
 from lms_desktop.cli.main import main
@@ -72,50 +68,6 @@ assert not [name for name in sys.modules if name.startswith(("PySide6", "shiboke
 """
 
 
-class Shell:
-    """Runs command lines in a folder that has a roster, and the credentials of each role."""
-
-    def __init__(self, room: Classroom, capsys: pytest.CaptureFixture[str]) -> None:
-        self.room = room
-        self._capsys = capsys
-        Path("roster.csv").write_text(ROSTER, "utf-8")
-        self.save_credentials("admin", room.admin)
-        self.save_credentials("instructor", room.instructor)
-        self.save_credentials("student", room.students[0])
-
-    def save_credentials(self, name: str, session: Session) -> None:
-        username = session.person.username
-        filesystem.write_atomically(Path(name), f"{username}\n{self.room.passphrase(username)}\n".encode())
-
-    def run(self, line: str, *more: str, user: str = "admin", status: int = 0) -> Any:
-        """Return the JSON result, or the whole document of a failure."""
-        credentials = ["--credentials", user] if user else []
-        actual = main([*line.split(), *more, *credentials, "--json"])
-        output = self._capsys.readouterr()
-        assert actual == status, output
-        document = json.loads(output.out)
-        assert document["ok"] == (status == 0)
-        assert bool(output.err) == bool(status)
-        return document if status else document["result"]
-
-    def run_without_writes(self, line: str, **options: Any) -> Any:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(Session, "sign", lambda *arguments: pytest.fail("it wrote to the school"))
-            return self.run(line, **options)
-
-    def pupils(self) -> list[str]:
-        accounts = asyncio.run(people.list_accounts(self.room.admin))
-        return sorted(row.username for row in accounts if row.active and f"\n{row.username}," in ROSTER)
-
-    def assert_newest_codes_work(self) -> None:
-        rows = [row for path in sorted(Path("codes").glob("*.csv")) for row in read_csv(path)]
-        codes = {row["username"]: row["code"] for row in rows}
-        assert sorted(codes) == self.pupils() == ["layla", "ravi", "zoe"]
-        for username, code in codes.items():
-            invited = asyncio.run(open_invitation(self.room.admin.link, code=code, user_data=Path("user")))
-            assert invited.username == username
-
-
 @pytest.fixture
 def shell(
     request: pytest.FixtureRequest,
@@ -130,10 +82,6 @@ def shell(
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     return Shell(room, capsys)
-
-
-def read_csv(path: Path) -> list[dict[str, str]]:
-    return list(csv.DictReader(path.read_text("utf-8-sig").splitlines()))
 
 
 def run_python(script: str, *arguments: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:

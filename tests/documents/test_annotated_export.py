@@ -18,6 +18,8 @@ from lms_desktop.assessment.annotations import Annotation, AnnotationColour, Ann
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.annotated_pdf import export_annotated_pdf
 from tests.documents import office_files
+from tests.support.images import blank_page_png
+from tests.support.pdf_text import page_texts
 
 mark = partial(Annotation, 1, 1, ("work",), "Omar")
 MARKS = (
@@ -50,16 +52,6 @@ def cropped_pdf(rotation: int = 0) -> bytes:
     return result.getvalue()
 
 
-def png() -> bytes:
-    result = io.BytesIO()
-    Image.new("RGB", (601, 403), "white").save(result, "PNG")
-    return result.getvalue()
-
-
-def page_texts(pdf: bytes) -> list[str]:
-    return [" ".join(page.get_textpage().get_text_range().split()) for page in pypdfium2.PdfDocument(pdf)]
-
-
 def pdfium(pdf: bytes) -> list[Image.Image]:
     return [pypdfium2.PdfDocument(pdf)[0].render(optimize_mode=mode).to_pil() for mode in (None, "print")]
 
@@ -72,7 +64,7 @@ def poppler(pdf: bytes) -> list[Image.Image]:
 
 NEEDS_POPPLER = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("pdftoppm"), reason="needs poppler")]
 FILES = {f"{angle}.pdf": partial(cropped_pdf, angle) for angle in (0, 90, 180, 270)} | {
-    "photo.png": png,
+    "photo.png": blank_page_png,
     "essay.docx": office_files.docx,
 }
 

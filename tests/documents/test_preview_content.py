@@ -4,7 +4,7 @@ import csv
 import io
 import json
 import zipfile
-from base64 import b64decode, b64encode
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -34,17 +34,7 @@ from lms_desktop.documents.preview.messages import (
     TextRequest,
 )
 from lms_desktop.resources import resource
-
-HEIC = b64decode(
-    "AAAAHGZ0eXBoZWljAAAAAG1pZjFoZWljbWlhZgAAAX1tZXRhAAAAAAAAACFoZGxyAAAAAAAAAABwaWN0AAAAAAAAAAAAAAAAAAAAACJpbG9jAA"
-    "AAAERAAAEAAQAAAAABoQABAAAAAAAAAIcAAAAjaWluZgAAAAAAAQAAABVpbmZlAgAAAAABAABodmMxAAAAAA5waXRtAAAAAAABAAAA/WlwcnAA"
-    "AADdaXBjbwAAAHZodmNDAQNwAAAAkAAAAAAAHvAA/P34+AAADwNgAAEAGEABDAH//wNwAAADAJAAAAMAAAMAHroCQGEAAQAqQgEBA3AAAAMAkA"
-    "AAAwAAAwAeoCCBBZbq5Ka5uAhoMCAAAAMDIAAAAwAhYgABAAZEAcFzwIkAAAATY29scm5jbHgAAQANAAaAAAAAFGlzcGUAAAAAAAAAQAAAAEAA"
-    "AAAoY2xhcAAAAEAAAAABAAAAIAAAAAEAAAAAAAAAAv///+AAAAACAAAAEHBpeGkAAAAAAwgICAAAABhpcG1hAAAAAAAAAAEAAQWBAgMFhAAAAI"
-    "9tZGF0AAAAgygBrwngOSMkv//9WO/e/4wGf/9oNnBOP62DP/+pLA3/yCr1FdlYVscuLkwEEXsEjsOWscloL1uLFhY/kryUD1uhWNoYD0D8dAGX"
-    "qALnjb7ljBPSMiNfiG4oLlE9kKocGWsnyuJ5+XUS0Isf4Pb7kOzCIBneXqx9a8gRdwqQhS5P+xeA"
-)
-"""A 64 x 32 image whose left half is blue and right half is red."""
+from tests.support.images import HEIC
 
 
 def decode_file(name: str, data: bytes) -> OpenResult:

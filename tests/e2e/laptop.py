@@ -5,12 +5,13 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 
+from lms_desktop.client.courses import course
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
-from lms_desktop.protocol.local import CatchUp, ListOutbox
+from lms_desktop.protocol.local import CatchUp, ListOutbox, OfflineFiles
 from tests.e2e.lab import Classroom, sign_in
 from tests.node.launcher import node_command
 from tests.support.polling import eventually
@@ -76,3 +77,13 @@ def add_laptop(classroom: Classroom, *, is_firewalled: bool = False) -> Iterator
     with closing(node):
         asyncio.run(join())
         yield Laptop(classroom, node)
+
+
+async def activate(session: Session) -> None:
+    """Mark all of the user's courses as in use on their computer."""
+    await course.activate_courses(session, await course.list_courses(session))
+
+
+async def is_ready(session: Session) -> bool:
+    """Return whether the computer has every file that it needs to work offline."""
+    return (await session.status()).offline_files == OfflineFiles(0, 0)

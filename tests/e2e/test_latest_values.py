@@ -7,15 +7,12 @@ import pytest
 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.latest_values import put_value, read_values
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import ValueAck
 from tests.e2e.lab import Classroom
+from tests.e2e.value_writers import writer
 from tests.support.polling import eventually
-
-
-def writer(session: Session, slot: bytes = b"") -> ValueWriter:
-    return ValueWriter(session=session, topic="test", subject=1, ttl_s=3600, slot=slot)
 
 
 async def contents(session: Session) -> list[bytes]:

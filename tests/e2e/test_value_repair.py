@@ -21,8 +21,8 @@ from lms_desktop.node.latest_values.store import read_snapshot
 from lms_desktop.protocol.latest_values import RepairValues
 from lms_desktop.protocol.local import CatchUp
 from tests.e2e.lab import Classroom, has_blob, sign_in
-from tests.e2e.machines.test_restore import back_up
-from tests.e2e.test_latest_values import writer
+from tests.e2e.value_writers import writer
+from tests.support.backups import back_up
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

@@ -24,11 +24,11 @@ from lms_desktop.node.latest_values.store import read_snapshot
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.latest_value import LatestValue
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.e2e.quizzes.test_exams import begin, essay, wait_for_quorum
-from tests.e2e.test_saved_work import Events, erase, open_answer, open_workspace
-from tests.e2e.workspaces.test_workspaces import contents, save
+from tests.support.exam_attempts import begin, essay, wait_for_quorum
 from tests.support.exams import write_essay
 from tests.support.polling import eventually
+from tests.support.saved_work import Events, erase, open_answer, open_workspace
+from tests.support.workspaces import contents, save
 
 
 @pytest.fixture

@@ -19,8 +19,11 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.deadlines import DAY
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, sign_in, submit_file
-from tests.e2e.quizzes.test_exams import wait_for_quorum
-from tests.e2e.test_saved_work import (
+from tests.node.launcher import node_command, set_clock
+from tests.support.course_items import archive_assignment
+from tests.support.exam_attempts import wait_for_quorum
+from tests.support.exams import open_exam
+from tests.support.saved_work import (
     TEXT,
     erase,
     open_answer,
@@ -29,12 +32,9 @@ from tests.e2e.test_saved_work import (
     typed_answer,
     workspace_file,
 )
-from tests.e2e.workspaces.test_workspaces import contents, save
-from tests.node.launcher import node_command, set_clock
-from tests.support.course_items import archive_assignment
-from tests.support.exams import open_exam
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
+from tests.support.workspaces import contents, save
 
 TWELVE_YEARS = 12 * 365 * DAY
 

@@ -2,7 +2,6 @@
 
 import sys
 import zipfile
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -10,12 +9,13 @@ import pytest
 
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, RandomDraw
 from lms_desktop.import_export.courses.cartridge_writer import CartridgeWriter
-from lms_desktop.import_export.courses.model import CourseFileError, CourseItem, CourseModel, Kind
+from lms_desktop.import_export.courses.model import CourseFileError, CourseModel, Kind
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.splitting import split_markdown
 from lms_desktop.school.courses.assignments import GradingType, SubmissionType, TopicMode
 from lms_desktop.school.limits import MAX_DRAFTS
 from lms_desktop.text.markdown import content_to_html
+from tests.import_export.course_models import Read, find, outline
 from tests.support.course_exports import (
     DUE_S,
     Files,
@@ -29,7 +29,6 @@ from tests.support.course_exports import (
     tags,
 )
 
-Read = Callable[..., CourseModel]
 DAY_S = 86_400
 
 
@@ -47,19 +46,6 @@ def backup() -> MoodleBackup:
     backup = MoodleBackup()
     backup.section("$@NULL@$")
     return backup
-
-
-def find(model: CourseModel, title: str) -> CourseItem:
-    (item,) = (item for item in model.items if item.title == title)
-    return item
-
-
-def outline(model: CourseModel) -> str:
-    """Drafts are in brackets, and skipped items have a minus sign."""
-    return ", ".join(
-        f"-{item.title}" if item.is_skipped else f"[{item.title}]" if item.draft_reason else item.title
-        for item in model.items
-    )
 
 
 @pytest.mark.parametrize("name", ["new.mbz", "old.zip", "unpacked"])

@@ -12,8 +12,8 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, Numeric
 from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.wire import required_version
-from tests.assessment.test_numeric import HALF, METRES, check, number
-from tests.import_export.test_questions import only, percent, read, write_moodle_xml
+from tests.support.numeric_questions import HALF, METRES, check, number
+from tests.support.question_formats import only, percent, read, write_moodle_xml
 
 EVERY_SETTING = number(
     "0.0450",

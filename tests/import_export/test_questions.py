@@ -15,57 +15,15 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marke
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.import_export.questions.conversion import ConvertedItem
 from lms_desktop.import_export.questions.html_text import TextImporter
-from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.reader import QuestionFileError, read_questions
 from lms_desktop.wire import encode
 from tests import quiz_conformance
-from tests.quiz_conformance import Displayed, to_response
+from tests.quiz_conformance import Displayed
+from tests.support.question_formats import canvas_item, only, percent, read, write_moodle_xml
 from tests.support.quiz_items import ITEMS, answers
 
 EXPORTS = Path(__file__).parent / "exports"
-
-
-def read(text: str) -> list[ConvertedItem]:
-    return list(read_questions(text.encode()))
-
-
-def only(text: str) -> QuizItem:
-    (result,) = read(text)
-    assert result.item, result.notes
-    return result.item
-
-
-def write_moodle_xml(items: list[QuizItem]) -> tuple[bytes, list[ConvertedItem]]:
-    export = MoodleExport()
-    export.add(items)
-    return export.to_bytes(), export.report
-
-
-def percent(item: QuizItem, answer: object) -> int | None:
-    return item.review(to_response(item, answer), 100).points
-
-
-def canvas_item(kind: str, text: str) -> str:
-    options = "".join(
-        f'<response_label ident="{name}"><material><mattext>{name}s</mattext></material></response_label>'
-        for name in ("cat", "dog")
-    )
-    inputs = "".join(
-        f'<response_lid ident="response_{name}"><material><mattext>{name}</mattext></material>'
-        f"<render_choice>{options}</render_choice></response_lid>"
-        for name in "ab"
-    )
-    conditions = "".join(
-        f'<respcondition><conditionvar><varequal respident="response_{name}">{key}</varequal>'
-        '</conditionvar><setvar action="Add">50</setvar></respcondition>'
-        for name, key in (("a", "cat"), ("b", "dog"))
-    )
-    return f"""<questestinterop><item ident="i"><itemmetadata><qtimetadata><qtimetadatafield>
-        <fieldlabel>question_type</fieldlabel><fieldentry>{kind}_question</fieldentry></qtimetadatafield>
-        </qtimetadata></itemmetadata><presentation><material><mattext>{text}</mattext></material>{inputs}
-        </presentation><resprocessing>{conditions}</resprocessing></item></questestinterop>"""
 
 
 def qti21_item(processing: str) -> str:

@@ -27,8 +27,8 @@ from lms_desktop.protocol.local import (
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.launcher import node_command
+from tests.node.node_state import number_of, people, wipe_all, wipe_ledger
 from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster
-from tests.node.test_disk_rollback import number_of, people, wipe_all, wipe_ledger
 from tests.support.polling import until
 
 pytestmark = pytest.mark.slow

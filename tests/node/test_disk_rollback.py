@@ -10,8 +10,8 @@ import pytest
 from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.storage import log_storage
 from lms_desktop.protocol.local import GetIdentity
-from lms_desktop.school.people.people import list_people
 from tests.node.launcher import node_command
+from tests.node.node_state import number_of, people, wipe_all, wipe_ledger
 from tests.node.processes import NodeProcess, ProcessCluster
 from tests.support.polling import until
 
@@ -42,14 +42,6 @@ def incarnation_of(machine: NodeProcess) -> str:
 def wait_for_new_incarnation(machine: NodeProcess, before: str) -> None:
     """Wait until both the key file and the running node have a new incarnation."""
     until(lambda: before != incarnation_of(machine) == machine.call(GetIdentity()).incarnation.hex())
-
-
-def people(machine: NodeProcess) -> set[str]:
-    return {row.username for row in machine.rows(list_people)}
-
-
-def number_of(machine: NodeProcess) -> int:
-    return machine.number or 0
 
 
 def test_rolled_back_voter_returns_as_new_incarnation(three_nodes: ProcessCluster) -> None:
@@ -191,16 +183,6 @@ def test_interrupted_boots_are_not_treated_as_rollback(three_nodes: ProcessClust
     until(lambda: machine.is_voter)
     assert incarnation_of(machine) == before
     three_nodes.wait_for_convergence()
-
-
-def wipe_ledger(machine: NodeProcess) -> None:
-    for path in machine.data.glob(f"{log_storage.LEDGER_FILE}*"):
-        path.unlink()
-
-
-def wipe_all(machine: NodeProcess) -> None:
-    shutil.rmtree(machine.data)
-    machine.data.mkdir()
 
 
 @pytest.mark.parametrize("wipe", [wipe_ledger, wipe_all])

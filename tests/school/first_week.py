@@ -19,7 +19,7 @@ from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import PersonInvite, PersonRename, PersonSetRole, Role
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
-from tests.school.test_queries import PopulatedSchool
+from tests.school.populated_school import PopulatedSchool
 from tests.school.world import (
     ACCESS,
     ADMIN,

@@ -9,76 +9,30 @@ from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.courses import assignments, courses, materials
 from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
-from lms_desktop.school.courses.materials import Material, MaterialEdit, MaterialRead
+from lms_desktop.school.courses.materials import Material, MaterialEdit
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket
 from lms_desktop.school.discussions.listing import PostFilter
 from lms_desktop.school.grading import grades
 from lms_desktop.school.grading.grades import GradeCorrect
 from lms_desktop.school.machines import machines
-from lms_desktop.school.messages.threads import Citation, ClassAnswer, ThreadCreate, ThreadPost
 from lms_desktop.school.people import people
 from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES, IdFilter
 from lms_desktop.school.submissions import submission_status, submissions
-from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.wire import decode, encode
+from tests.school.populated_school import CONVERSATION, PopulatedSchool
 from tests.school.world import (
     ADMIN,
     DAY,
-    HOUR,
     MACHINE_A,
     START,
     ZONE,
-    Classroom,
     World,
     fake_encrypted_item,
     make_file_set,
     seed,
 )
-
-CONVERSATION = b"a conversation 1"
-
-
-class PopulatedSchool(Classroom):
-    """Adds a second course, materials, and submissions and threads in each state."""
-
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        world, instructor = self.world, self.instructor
-        self.notes = world.add_material(instructor, self.course, "Notes")
-        self.map = world.add_material(instructor, self.course, "Map")
-        self.soon = world.add_assignment(instructor, self.course, "Quiz", START + 8 * HOUR)
-        self.later = world.add_assignment(instructor, self.course, "Project", START + 20 * DAY)
-        self.art = world.add_course(self.other_instructor, self.ann, title="Art")
-        self.drawing = world.add_assignment(self.other_instructor, self.art, "Drawing", START + DAY)
-        self.old = world.add_assignment(instructor, self.course, "Old", START - DAY)
-        world.accept(self.ann, MaterialRead(self.notes, self.notes))
-        self.ann_submission = world.accept(self.ann, world.make_submission(self.assignment))
-        self.graded = world.draft_grade(instructor, self.assignment, self.ann, submission=self.ann_submission)
-        world.release_grades(instructor, self.assignment, self.graded)
-        self.drafted = world.draft_grade(instructor, self.old, self.ann)
-        self.setting = world.accept(
-            instructor,
-            TutorConfigure(
-                self.course, self.assignment, None, TutorMode.HINTS, None, START + DAY, 20, "Think first."
-            ),
-        )
-        self.exchange = world.accept(
-            self.ann, world.make_exchange(self.course, self.assignment, CONVERSATION)
-        )
-        self.answered_thread = world.accept(
-            self.ann, ThreadCreate(self.course, self.assignment, CONVERSATION, fake_encrypted_item(student=1))
-        )
-        self.open_thread = world.add_thread(self.bo, self.course)
-        self.reply = world.accept(
-            instructor, ThreadPost(self.answered_thread, fake_encrypted_item(student=1))
-        )
-        page = Citation(self.notes, 2, "The harvest failed twice.")
-        self.answer = world.accept(
-            instructor, ClassAnswer(self.course, None, None, "Why did it fail?", "Rain.", (page,))
-        )
-        world.accept(self.bo, world.make_submission(self.soon))
 
 
 @pytest.fixture

@@ -29,8 +29,8 @@ from lms_desktop.school.records import (
 )
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
-from tests.school.audit.test_purge import replay_with_tombstones
 from tests.school.sample_records import Diary, Guide, Mark, Paper, sample_types
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, make_generation, seed
 
 

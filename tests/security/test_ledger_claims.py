@@ -50,7 +50,7 @@ from tests.node.blobs.files import temporary_store
 from tests.node.log_builder import Author, LedgerReplica
 from tests.security.helpers import CourseFixture, assert_scenario_fails, secrets_on_disk
 from tests.support import disk_scan
-from tests.trust.test_item_encryption import encrypt_chunks
+from tests.support.encrypted_chunks import encrypt_chunks
 
 
 @pytest.fixture(autouse=True)

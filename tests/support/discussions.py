@@ -5,11 +5,13 @@ from itertools import product
 from typing import Any
 
 from lms_desktop.client.courses.course import add_assignment
-from lms_desktop.client.discussions.topics import load_discussion
+from lms_desktop.client.discussions.topics import load_discussion, write_post
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
 from lms_desktop.client.recovery.lost_changes import walk_values
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.protocol.local import GetCommand
-from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, TopicMode
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent, TopicPostEdit
 from lms_desktop.school.encrypted_items import WrappedKey
@@ -95,3 +97,22 @@ def _open_boxes(key: EncryptionKey, boxes: list[bytes]) -> set[bytes]:
         with suppress(InvalidDataError):
             secrets.add(key.decrypt_box(box)[:KEY_BYTES])
     return secrets.union(*(_open_boxes(EncryptionKey(secret), boxes) for secret in secrets))
+
+
+async def start_topic(room: Classroom, mode: TopicMode = TopicMode.OPEN) -> int:
+    """Add a topic, give the students its keys, and return its ID."""
+    topic = await add_topic(room, topic_mode=mode)
+    await Rewrapper(room.instructor).run()
+    return topic
+
+
+async def post(author: Session, topic: int, text: str, parent: int | None = None) -> int:
+    return (await write_post(author, assignment=topic, text=text, parent=parent)).record_id
+
+
+async def reset_passphrase(room: Classroom, person: Session, inviter: Session) -> Session:
+    """Reinvite a person, and return their session with the new passphrase."""
+    account = next(row for row in await people.list_accounts(inviter) if row.person == person.person.number)
+    return await room.school.first_sign_in(
+        room.school.nodes[0], await people.reinvite(inviter, person=account)
+    )

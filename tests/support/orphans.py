@@ -15,6 +15,7 @@ from lms_desktop.client.grading.grading_list import GradingRow, load_grading_lis
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.people import people
+from lms_desktop.client.recovery import lost_changes
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode
@@ -31,8 +32,10 @@ from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
 from tests.support.course_items import add_material
 from tests.support.images import png
+from tests.support.polling import eventually
 from tests.support.templates import Template
 
+ORPHANS = 20
 ESSAY, MARKED, NOTES = b"my essay", b"your essay, marked", b"lecture notes"
 
 
@@ -159,3 +162,11 @@ async def _build(school: DemoSchool) -> OrphanedIds:
 
 
 RECOVERED = Template("recovered", _build)
+
+
+async def wait_for_lost_changes(staff: Session, count: int = ORPHANS) -> list[lost_changes.LostChange]:
+    async def complete() -> bool:
+        return await lost_changes.count_lost_changes(staff) == count
+
+    await eventually(complete)
+    return (await lost_changes.load_lost_changes(staff)).own

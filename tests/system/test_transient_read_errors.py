@@ -23,7 +23,7 @@ from lms_desktop.node.storage.segments import SegmentStore
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.tutor.ingest.extraction import ExtractedText, TextCache
-from tests.client.test_checkpoint import FakeNode, checkpoints_for
+from tests.support.checkpoints import FakeNode, checkpoints_for
 from tests.support.fd_limit import no_descriptors
 
 SECRET = bytes(32)

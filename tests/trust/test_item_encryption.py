@@ -17,6 +17,7 @@ from lms_desktop.trust.item_encryption import (
     wrap_item_key,
 )
 from lms_desktop.trust.primitives import EncryptionKey
+from tests.support.encrypted_chunks import encrypt_chunks
 
 CONTEXT = EncryptionContext("submission", 10, 20, 3, bytes(16), 0)
 OTHER_CONTEXTS = [
@@ -27,15 +28,6 @@ OTHER_CONTEXTS = [
     EncryptionContext("submission", 10, 20, 3, bytes([1]) * 16, 0),
     EncryptionContext("submission", 10, 20, 3, bytes(16), 1),
 ]
-
-
-def encrypt_chunks(key: FileKey, content: bytes) -> list[bytes]:
-    """Encrypt a whole file. An empty file has one empty chunk."""
-    starts = range(0, max(len(content), 1), CHUNK_BYTES)
-    return [
-        key.encrypt_chunk(number, content[offset : offset + CHUNK_BYTES], last=offset == starts[-1])
-        for number, offset in enumerate(starts)
-    ]
 
 
 def decrypt_chunks(key: FileKey, chunks: list[bytes]) -> bytes:

@@ -18,7 +18,7 @@ from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.worker import IndexedCourse, build_grounding, plan_answer, select_sources
 from tests.tutor.courses import make_question
-from tests.tutor.test_task_hints import SHEET, SOLUTIONS, TEXTS, assignments
+from tests.tutor.worksheets import SHEET, SOLUTIONS, TEXTS, assignments
 
 pytestmark = pytest.mark.integration
 

@@ -15,7 +15,7 @@ from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.worker import IndexedCourse, build_grounding, select_sources
 from tests.tutor.courses import make_question
-from tests.tutor.test_task_hints import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
+from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
 
 ERRORS = 6
 NAME_ERROR = "A NameError means that a name is not defined. Python has never met it, so check the spelling."

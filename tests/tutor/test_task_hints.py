@@ -8,36 +8,13 @@ from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import Document, RelevanceChecked, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
-from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import Classification
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex, IndexStore
 from lms_desktop.tutor.task_hints import TaskHelp, apply_assignment_context, identify_task
 from tests.tutor.courses import make_question
-
-SHEET, OTHER, INTEREST, REEFS, SOLUTIONS = 1, 2, 3, 4, 5
-TASKS = (
-    "Task 1: Reefs (2 points)\nWhy do corals turn white?\n\n"
-    "Task 2: Savings (4 points)\nLena saves 450 euros at 2% simple interest.\n"
-    "- a) How much interest does she get in one year?\n- b) How much money does she have after 4 years?"
-)
-TEXTS = {
-    SHEET: ("assignment", "Worksheet", TASKS),
-    OTHER: ("assignment", "Project", "Lena saves money. How much simple interest does she get in one year?"),
-    INTEREST: (
-        "material",
-        "Interest",
-        "Simple interest is paid each year on the money that was saved first.\n\n"
-        "Example: Tom saves 200 euros at 3%. One year: 0.03 × 200 = 6 euros. Five years: 5 × 6 = 30 euros.",
-    ),
-    REEFS: (
-        "material",
-        "Reefs",
-        "Corals turn white when warm water makes them expel the algae that feed them.",
-    ),
-    SOLUTIONS: ("material", "Solutions", "Lena gets 2% simple interest: 0.02 × 450 = 9 euros in one year."),
-}
+from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
 
 
 @pytest.fixture(scope="module")
@@ -48,13 +25,6 @@ def course(encoder: Encoder, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         pass
     yield index.load_course(1)
     index.close()
-
-
-def assignments(course: CourseIndex) -> dict[int, tuple[Task, ...]]:
-    return {
-        number: parse_tasks(passage for passage in course.passages if passage.document == number)
-        for number in (SHEET, OTHER)
-    }
 
 
 def help_with(course: CourseIndex, encoder: Encoder, text: str, reason: RelevanceReason) -> TaskHelp:

@@ -13,7 +13,7 @@ from tests.upgrade.lab import wait_until_in_step
 from tests.upgrade.new_features import Sequel
 from tests.upgrade.old_app import App
 from tests.upgrade.previous_release import PREVIOUS_VERSION, check_out, open_old_app
-from tests.upgrade.test_real_update import assert_sees, enter, wait_for_current_rules
+from tests.upgrade.updated_school import assert_sees, enter, wait_for_current_rules
 
 
 async def fill_school(school: DemoSchool) -> GoldenSchool:

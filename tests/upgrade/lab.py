@@ -14,8 +14,8 @@ from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.protocol.local import CatchUp, ItemState, NodeStatus
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish, get_announcement
-from tests.e2e.gradebook.test_gradebook import paste, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, WAIT_S, Classroom, new_assignment, sign_in, submit_file
+from tests.support.gradebook import paste, release, set_scheme
 from tests.support.polling import eventually
 from tests.upgrade.new_app import Desk
 from tests.upgrade.next_release import NEXT_RULES
@@ -142,3 +142,10 @@ def instructor_desk(room: Classroom, node: DemoNode | None = None) -> Desk:
     """Return the argument of the functions in `new_app`, by default for the first computer."""
     node, student = node or room.school.nodes[0], room.students[0].person.number
     return Desk(node.data, node.user_data, room.passphrase("omar"), room.course, room.assignment, student)
+
+
+async def wait_until_held_back_by(session: Session, *names: str) -> None:
+    async def matches() -> bool:
+        return tuple(row.name for row in (await load_update_progress(session)).holding_back) == names
+
+    await eventually(matches, f"only {names} to be old")

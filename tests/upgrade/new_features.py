@@ -54,8 +54,8 @@ from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from tests.e2e import lab
-from tests.e2e.courses.test_import_export import import_new, titles
 from tests.support.archives import export_archive
+from tests.support.course_imports import import_new, titles
 from tests.support.leavers import leave, two_months_later
 from tests.support.returned_scripts import release_grade
 from tests.support.rubrics import RUBRIC

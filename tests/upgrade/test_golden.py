@@ -6,21 +6,16 @@ Clocks are set relative to when a school was written, so the results do not depe
 import asyncio
 import shutil
 import sqlite3
-import sys
-import time
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
-from unittest.mock import patch
 
-import msgspec
 import pytest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
@@ -31,13 +26,11 @@ from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import read_single_file
-from tests.e2e.machines.test_restore import restore_latest
-from tests.node.launcher import node_command
-from tests.support.archives import export_archive
+from tests.support.backups import restore_latest
 from tests.support.polling import eventually
+from tests.upgrade.golden.opening import another_computer, assert_exports, unpack
 from tests.upgrade.golden.release import (
     ARCHIVE_FILE,
-    EXPECTED_FILE,
     RELEASES,
     UNSENT_TEXT,
     GoldenSchool,
@@ -49,24 +42,6 @@ from tests.upgrade.golden.writer import write_golden_school
 every_release = pytest.mark.parametrize(
     "release", sorted(RELEASES.glob("[0-9]*")), ids=lambda path: path.name
 )
-
-
-def unpack(release: Path, folder: Path) -> GoldenSchool:
-    shutil.unpack_archive(release / ARCHIVE_FILE, folder)
-    return msgspec.json.decode((release / EXPECTED_FILE).read_bytes(), type=GoldenSchool)
-
-
-@contextmanager
-def another_computer(folder: Path, now_ms: int) -> Iterator[DemoNode]:
-    """Start a node with other hardware, address and time zone, and set all clocks to `now_ms`."""
-    ahead_ms = now_ms - time.time_ns() // 1_000_000
-    (node,) = create_demo_nodes(folder, ("A",), command=node_command(ahead_ms=ahead_ms, fake_hardware=True))
-    if sys.platform != "darwin":  # macOS has only one loopback address by default
-        node.host = "127.0.0.2"
-    with closing(node), patch("time.time", lambda: time.time_ns() / 1e9 + ahead_ms / 1000):
-        with patch.dict("os.environ", TZ="NZST-12"):
-            node.start()
-        yield node
 
 
 async def assert_unchanged(node: DemoNode, golden: GoldenSchool) -> None:
@@ -103,29 +78,6 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
             await phone.local_autosaves.flush()
             assert [typed.answer.text] == golden.seen["typed answers"]
             await assert_exports(node, golden, folder)
-
-
-async def assert_exports(node: DemoNode, golden: GoldenSchool, folder: Path) -> None:
-    """A golden school has every type of record, so this runs every exporter."""
-    mia, yusuf, omar = [await golden.sign_in(node, name) for name in ("mia", "yusuf", "omar")]
-    for user in (mia, omar):
-        archive = await export_archive(user, mia.person.number, folder)
-        for text in (
-            "Checked again.",
-            "See my notes.",
-            "What is it?",
-            "The axis is tilted.",
-            "Half a thought",
-            "Half an answer",
-        ):
-            assert text in archive, text
-        assert "Yusuf" not in archive
-        assert bool(archive.omissions) == (user is mia), "the questions of her open quiz are withheld"
-        assert all("not been released" in omission for omission in archive.omissions), archive.omissions
-    for user in (yusuf, omar):
-        archive = await export_archive(user, yusuf.person.number, folder)
-        assert ("Not released." in archive) == (user is omar)
-        assert mia.person.name not in archive
 
 
 @every_release

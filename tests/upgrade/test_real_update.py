@@ -2,7 +2,6 @@
 
 import asyncio
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -16,23 +15,21 @@ from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.system.subprocesses import subprocess_command
-from lms_desktop.wire import RULES_VERSION
-from tests.cli.test_routine_work import IMPORT, Shell
-from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_guest_machines import wipe
-from tests.e2e.quizzes.test_exams import essay, texts
-from tests.support.polling import eventually
+from tests.e2e.lab import Classroom
+from tests.support.exam_attempts import essay, texts
+from tests.support.guest_machines import wipe
 from tests.support.returned_scripts import wait_for_sync
+from tests.support.shell import IMPORT, Shell
 from tests.support.templates import Template, Templates
 from tests.support.terms import define_terms
-from tests.upgrade.golden.release import GoldenSchool, observe
-from tests.upgrade.lab import Writes, wait_until_in_step, wait_until_outdated
+from tests.upgrade.golden.opening import assert_exports
+from tests.upgrade.golden.release import GoldenSchool
+from tests.upgrade.lab import Writes, wait_until_held_back_by, wait_until_in_step, wait_until_outdated
 from tests.upgrade.new_features import Sequel
 from tests.upgrade.next_release import Release
 from tests.upgrade.old_app import App
 from tests.upgrade.previous_release import PREVIOUS_RULES, check_out, open_old_app
-from tests.upgrade.test_golden import assert_exports
-from tests.upgrade.test_rehearsal import wait_until_held_back_by
+from tests.upgrade.updated_school import assert_sees, enter, wait_for_current_rules
 
 pytestmark = pytest.mark.slow
 
@@ -58,27 +55,6 @@ async def update(node: DemoNode) -> None:
     await asyncio.to_thread(node.stop)
     node.command = tuple(subprocess_command("node"))
     await node.restart()
-
-
-async def enter(school: DemoSchool, golden: GoldenSchool) -> Classroom:
-    """Sign everyone in to the new app on the first computer."""
-    admin, staff, *students = [await sign_in(school, name) for name in ("ines", "omar", "mia", "yusuf")]
-    return Classroom(school, admin, staff, students, golden.ids["course"], golden.ids["essay"])
-
-
-async def wait_for_current_rules(room: Classroom) -> None:
-    async def is_upgraded() -> bool:
-        return (await load_update_progress(room.admin)).rules_version == RULES_VERSION
-
-    await eventually(is_upgraded, "this build's rules version")
-    for session in (room.admin, room.instructor, *room.students):
-        await session.refresh_settings()  # as an open window does
-
-
-async def assert_sees(node: DemoNode, golden: GoldenSchool, expected: dict[str, Any]) -> None:
-    """Check that the new app shows all that the old one did."""
-    seen = await observe(node, golden)
-    assert {key: seen[key] for key in expected} == expected
 
 
 async def update_during_an_exam(school: DemoSchool, golden: GoldenSchool, previous: Release) -> Classroom:

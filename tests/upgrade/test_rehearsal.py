@@ -11,7 +11,7 @@ from lms_desktop.client.audit.audit import fetch_page
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError, UpdateRequiredError
 from lms_desktop.client.machines.diagnostics import Health
-from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
+from lms_desktop.client.machines.updates import upgrade_rules_version
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
@@ -25,11 +25,11 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import list_attempts
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e import lab
-from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
-from tests.e2e.machines.test_guest_machines import wipe
-from tests.e2e.quizzes.test_exams import essay, texts
+from tests.support.exam_attempts import essay, texts
 from tests.support.exams import open_exam, write_essay
+from tests.support.gradebook import percents
+from tests.support.guest_machines import wipe
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.upgrade import new_app
@@ -40,6 +40,7 @@ from tests.upgrade.lab import (
     grade_late_work,
     instructor_desk,
     wait_for_new_rules,
+    wait_until_held_back_by,
     wait_until_in_step,
     wait_until_outdated,
 )
@@ -71,13 +72,6 @@ async def typing_into(*attempts: QuizAttempt) -> AsyncIterator[None]:
         await attempt.tick()
         assert (attempt.state, attempt.error) == (AttemptState.ACTIVE, None)
         assert essay(attempt)
-
-
-async def wait_until_held_back_by(session: Session, *names: str) -> None:
-    async def matches() -> bool:
-        return tuple(row.name for row in (await load_update_progress(session)).holding_back) == names
-
-    await eventually(matches, f"only {names} to be old")
 
 
 async def check_old_app_refuses(room: Classroom, written: dict[str, int]) -> None:

@@ -34,9 +34,9 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.deadlines import HOUR
 from tests.support.polling import eventually
+from tests.upgrade.golden.opening import another_computer, unpack
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.rescoring.write import gradebook_points, take_quiz
-from tests.upgrade.test_golden import another_computer, unpack
 
 pytestmark = [pytest.mark.integration, pytest.mark.real_kdf]
 

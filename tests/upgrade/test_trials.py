@@ -13,11 +13,11 @@ from lms_desktop.client.machines.setup import get_setup_status
 from lms_desktop.client.records import load_copyable_records
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
-from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom, create_classroom, sign_in
-from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.launcher import node_command
+from tests.support.backups import back_up, restore_latest
+from tests.support.gradebook import percents
 from tests.support.templates import Templates
 from tests.upgrade import new_app
 from tests.upgrade.formats import describe_formats

@@ -8,13 +8,12 @@ from typing import Annotated
 from unittest.mock import patch
 
 import pytest
-from msgspec.structs import astuple
 
 from lms_desktop import wire
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client import encryption, synced_autosaves
+from lms_desktop.client import synced_autosaves
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.drafts import list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
@@ -41,6 +40,7 @@ from lms_desktop.school.records import RecordContent
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.wire import Since
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
+from tests.support.newer_app import newer_app
 from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
 
@@ -51,11 +51,6 @@ pytestmark = pytest.mark.integration
 def room(templates: Templates) -> Iterator[Classroom]:
     with copy_classroom(templates, ONE_NODE) as copy:
         yield copy
-
-
-def newer_app() -> AbstractContextManager[object]:
-    """Append an unknown field to everything that is encrypted."""
-    return patch.object(encryption, "encode", lambda content: wire.encode((*astuple(content), 5)))
 
 
 def older_app() -> AbstractContextManager[object]:

@@ -181,3 +181,6 @@ class Actor:
         self.run(self.window.shutdown())
         self.window.close()
         self.window.deleteLater()
+
+
+OpenApp = Callable[[str], Actor]

@@ -25,9 +25,10 @@ from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
 from tests.views.clipping import find_clipped_text
+from tests.views.inventory import DIALOGS, MACHINE_BY_USER, reachable_routes
+from tests.views.sample_courses import load_course
 from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
-from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
-from tests.views.test_screen_tour import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
+from tests.views.tour_inspector import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(TOUR_TIMEOUT_S + 300)]
 
@@ -74,7 +75,7 @@ def test_student_sign_in_and_submission_in_french(open_app) -> None:
     assert re.search(
         r"(lundi|mardi|mercredi|jeudi|vendredi|samedi|dimanche) (1er|\d+) \S+ 20\d\d", actor.visible_text()
     )
-    (card,) = (card for card in first_course(actor).assignments if card.content.title == "Search by Halves")
+    (card,) = (card for card in load_course(actor).assignments if card.content.title == "Search by Halves")
     actor.window.shell.navigate(Route("assignment", card.assignment))
     actor.settle()
     actor.wait_for_text("Consignes")
@@ -173,7 +174,7 @@ TOURS = {
     "paper scoring": lambda camera, actor: paper_scoring_screens(camera, actor.school),
     "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
     "workspace and live class": lambda camera, actor: workspace_screens(
-        camera, actor.school, actor.window, first_course(actor).row.course
+        camera, actor.school, actor.window, load_course(actor).row.course
     ),
 }
 

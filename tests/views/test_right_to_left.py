@@ -40,7 +40,7 @@ from tests.support.arabic import PAGE, TABLE, TITLE
 from tests.support.course_items import add_material
 from tests.support.quiz_items import answers
 from tests.views.actor import Actor
-from tests.views.test_accessibility import first_course
+from tests.views.sample_courses import load_course
 
 pytestmark = pytest.mark.usefixtures("loop")
 
@@ -95,7 +95,7 @@ def show(qtbot, widget: QWidget) -> None:
 
 
 def teach_in_arabic(actor: Actor) -> int:
-    row = first_course(actor).row
+    row = load_course(actor).row
     content = replace(row.content, title=TITLE, locale="ar_EG")
     actor.run(edit_course(actor.window.session, course=row.course, replaces=row.revision, content=content))
     actor.settle()
@@ -125,9 +125,9 @@ def test_left_to_right_text_is_unchanged() -> None:
 
 def test_a_page_follows_its_course(is_rtl: bool, open_app: Callable[..., Actor]) -> None:
     omar = open_app("A").sign_in("omar")
-    course = first_course(omar).row.course
+    course = load_course(omar).row.course
     omar.run(add_material(omar.window.session, course=course, content=Material("Cells", None, text=PAGE)))
-    (page,) = (row for row in first_course(omar).materials if row.content.title == "Cells")
+    (page,) = (row for row in load_course(omar).materials if row.content.title == "Cells")
     teach_in_arabic(omar)
     omar.window.shell.navigate(Route("material", page.material))
     omar.settle()
@@ -224,7 +224,7 @@ def test_grading_selects_a_student_and_counts_read_in_order(
     is_rtl: bool, open_app: Callable[..., Actor], painted: list[str]
 ) -> None:
     omar = open_app("A").sign_in("omar")
-    work = next(row for row in first_course(omar).assignments if row.content.title == "Search by Halves")
+    work = next(row for row in load_course(omar).assignments if row.content.title == "Search by Halves")
     course = teach_in_arabic(omar)
     omar.window.shell.navigate(Route("grading", work.assignment))
     omar.settle()

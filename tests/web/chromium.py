@@ -56,3 +56,14 @@ async def wait_for_status(page: Page, state: str) -> dict[str, str]:
 async def wait_until_cached(page: Page) -> None:
     """Wait until the service worker has the whole site."""
     await asyncio.wait_for(page.evaluate("navigator.serviceWorker.ready.then(() => {})"), WAIT_S)
+
+
+async def tap(page: Page, name: str) -> None:
+    """Tap a link or button, after checking that the page does not scroll sideways."""
+    assert await page.evaluate("document.documentElement.scrollWidth") <= 390, "no sideways scrolling"
+    await page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first.click()
+
+
+async def see(page: Page, text: str) -> None:
+    """Wait until the screen shows a text."""
+    await expect(page.locator("#screen")).to_contain_text(text)

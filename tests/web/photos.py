@@ -47,3 +47,9 @@ class PillowEditor:
     async def combine(self, images: Sequence[tuple[bytes, str]]) -> bytes | None:
         first, *others = (Image.open(io.BytesIO(data)) for data, _media_type in images)
         return save_image(first, "PDF", save_all=True, append_images=others)
+
+
+def plain_photo(colour: str) -> bytes:
+    """Return a JPEG of 1200 by 1600 pixels in one colour."""
+    Image.new("RGB", (1200, 1600), colour).save(output := io.BytesIO(), "JPEG")
+    return output.getvalue()

@@ -27,11 +27,10 @@ from tests.e2e.lab import DAY_MS, Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.discussions import add_topic, texts, topic_content
 from tests.support.polling import eventually
-from tests.web.chromium import open_phone, wait_until_cached
-from tests.web.test_app import Phone, with_phone
-from tests.web.test_page import see, tap
-from tests.web.test_screens import Tab, go_offline, lose_confirmation
-from tests.web.test_slow_connection import open_line
+from tests.web.chromium import open_phone, see, tap, wait_until_cached
+from tests.web.phone import Phone, with_phone
+from tests.web.slow_line import open_line
+from tests.web.tab import Tab, go_offline, lose_confirmation
 
 WIDTH = 360
 HAS_TWO_AUTOSAVES = """async (assignment) => {

@@ -31,8 +31,8 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
-from tests.web.test_app import ESSAY, Phone, with_phone
-from tests.web.test_screens import Tab
+from tests.web.phone import ESSAY, Phone, with_phone
+from tests.web.tab import Tab
 
 CLAIM = "The device claims that it was submitted"
 

@@ -10,8 +10,8 @@ from lms_desktop.web.screens import messages
 from tests.e2e.lab import Classroom
 from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
-from tests.web.test_app import Phone, with_phone
-from tests.web.test_screens import Tab, go_offline, lose_confirmation
+from tests.web.phone import Phone, with_phone
+from tests.web.tab import Tab, go_offline, lose_confirmation
 
 
 def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classroom: Classroom) -> None:

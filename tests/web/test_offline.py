@@ -12,9 +12,9 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
-from tests.web.chromium import open_phone, wait_until_cached
-from tests.web.test_page import photo, see, tap
-from tests.web.test_screen_cache import SECRETS, add_essay, plant_secrets
+from tests.web.chromium import open_phone, see, tap, wait_until_cached
+from tests.web.photos import plain_photo
+from tests.web.sample_content import SECRETS, add_essay, plant_secrets
 
 
 async def find_stored(page: Page, *texts: str) -> list[str]:
@@ -114,7 +114,7 @@ def test_stored_screens_appear_before_python_and_work_is_queued_offline(
             row = page.get_by_test_id("due").get_by_role("link", name="Essay")
             assert await row.bounding_box() == position
             await page.goto(f"{gateway.url}/#/assignment/{classroom.assignment}")
-            picture = FilePayload(name="image.jpg", mimeType="image/jpeg", buffer=photo("white"))
+            picture = FilePayload(name="image.jpg", mimeType="image/jpeg", buffer=plain_photo("white"))
             await page.get_by_label("Take a photo").set_input_files(picture)
             await tap(page, "Submit")
             await see(page, "It counts from")

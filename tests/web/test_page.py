@@ -1,11 +1,9 @@
 """A student uses the page in Chromium, on a 390x844 screen."""
 
 import asyncio
-import io
 from pathlib import Path
 
-from PIL import Image
-from playwright.async_api import Page, expect
+from playwright.async_api import expect
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
@@ -28,23 +26,10 @@ from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.course_items import add_material
 from tests.support.polling import eventually
-from tests.web.chromium import open_phone
+from tests.web.chromium import open_phone, see, tap
+from tests.web.photos import plain_photo
 
 FACT = "Glaciers are made of snow that has been pressed into ice."
-
-
-def photo(colour: str) -> bytes:
-    Image.new("RGB", (1200, 1600), colour).save(output := io.BytesIO(), "JPEG")
-    return output.getvalue()
-
-
-async def tap(page: Page, name: str) -> None:
-    assert await page.evaluate("document.documentElement.scrollWidth") <= 390, "no sideways scrolling"
-    await page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name)).first.click()
-
-
-async def see(page: Page, text: str) -> None:
-    await expect(page.locator("#screen")).to_contain_text(text)
 
 
 async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> None:
@@ -77,7 +62,7 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
 
 def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: Path, tmp_path: Path) -> None:
     server, *others = lab.school.nodes
-    student, photos = lab.students[0], {photo("white"), photo("silver")}
+    student, photos = lab.students[0], {plain_photo("white"), plain_photo("silver")}
 
     async def is_night() -> bool:
         tutor = await get_tutor_state(lab.instructor, course=lab.course)

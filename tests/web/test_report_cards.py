@@ -10,8 +10,8 @@ from tests.e2e.lab import Classroom
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.terms import define_terms
-from tests.web.test_app import Phone, with_phone
-from tests.web.test_screens import Tab
+from tests.web.phone import Phone, with_phone
+from tests.web.tab import Tab
 
 
 async def has_read_every_card(student: Session) -> bool:

@@ -2,12 +2,8 @@
 
 import pytest
 
-from lms_desktop.web.elements import Element
 from lms_desktop.web.rich_text import MAX_ELEMENTS, highlight, render_content, render_message
-
-
-def find(root: Element, tag: str) -> list[Element]:
-    return [element for element in root.walk() if element.tag == tag]
+from tests.web.elements import find
 
 
 @pytest.mark.parametrize(

@@ -1,56 +1,17 @@
 """How many times each screen waits for the school. On a phone, every wait costs 150 ms or more."""
 
-import asyncio
-from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any
-
-import pytest
 
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.link import Link
 from lms_desktop.client.messages import threads
-from lms_desktop.protocol.rpc import Request
 from lms_desktop.web.screens import discussions, grades, shell
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
 from tests.support.discussions import add_topic
 from tests.support.small_school.rubric import grade_sample
-from tests.web.test_app import Phone, with_phone
-
-TURNS_UNTIL_IDLE = 100
-
-
-async def count_round_trips(link: Link, work: Coroutine[Any, Any, object]) -> int:
-    """Run `work` in lockstep: hold its calls until it can make no more, then answer them all at once."""
-    send = link.call
-    held: list[tuple[Request[Any], asyncio.Future[Any]]] = []
-
-    async def hold(request: Request[Any], **_options: object) -> Any:
-        reply = asyncio.get_running_loop().create_future()
-        held.append((request, reply))
-        return await reply
-
-    async def run_inline(_executor: object, function: Callable[..., object], *arguments: object) -> object:
-        return function(*arguments)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(link, "call", hold)
-        patch.setattr(asyncio.get_running_loop(), "run_in_executor", run_inline)  # as in the browser
-        task = asyncio.create_task(work)
-        round_trips = 0
-        while held or not task.done():
-            for _turn in range(TURNS_UNTIL_IDLE):
-                await asyncio.sleep(0)
-            round_trips += not task.done()
-            batch = held.copy()
-            held.clear()
-            responses = await asyncio.gather(*(send(request) for request, _reply in batch))
-            for (_request, reply), response in zip(batch, responses, strict=True):
-                reply.set_result(response)
-    await task
-    return round_trips
+from tests.web.phone import Phone, with_phone
+from tests.web.round_trips import count_round_trips
 
 
 def test_screens_send_independent_queries_together(classroom: Classroom, tmp_path: Path) -> None:

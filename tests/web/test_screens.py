@@ -1,17 +1,13 @@
 """The page's screens, run natively against a real gateway."""
 
-import importlib
-import inspect
-from collections.abc import Coroutine
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import announcements, course, drafts, extensions
-from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -20,15 +16,12 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.tutor.safety import get_safety_message
-from lms_desktop.protocol.local import Submit
-from lms_desktop.protocol.rpc import Request
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.trust.receipts import FileReceipt
-from lms_desktop.web.app import App
-from lms_desktop.web.elements import Effect, Element, call
+from lms_desktop.web.elements import call
 from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
@@ -38,67 +31,9 @@ from tests.support.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
 from tests.tutor.languages import HINDI_LESSON
-from tests.web.test_app import ESSAY, Phone, failure, with_phone
-from tests.web.test_waiting_work import list_rejected, strand_work
-
-
-class Tab:
-    """Follows links, loads parts and runs actions, as main.js does."""
-
-    def __init__(self, app: App) -> None:
-        self.app, self.route, self.root = app, "", Element("", {}, [])
-
-    async def run(self, target: dict[str, Any], **values: object) -> Any:
-        module, name = target["name"].split(".")
-        function = getattr(importlib.import_module(f"lms_desktop.web.screens.{module}"), name)
-        if "progress" in inspect.signature(function).parameters:
-            values["progress"] = lambda _fraction: None
-        return await function(self.app, **target["args"], **values)
-
-    async def open(self, route: str | None = None) -> str:
-        self.route = self.route if route is None else route.removeprefix("#/")
-        self.root = await self.run(call("shell.show", route=self.route))
-        return await self.refresh()
-
-    async def refresh(self, event: str = "") -> str:
-        for element in self.root.walk():
-            if (part := element.attrs.get("part")) and (
-                not element.attrs.get("loaded") or event in part["refresh"]
-            ):
-                element.children = list(filter(None, [await self.run(part)]))
-                element.attrs["loaded"] = True
-        return self.root.text
-
-    def find(self, attribute: str, text: str = "") -> Any:
-        """Return an attribute of the last element that has it and contains `text`."""
-        matches = [each for each in self.root.walk() if attribute in each.attrs and text in each.text]
-        assert matches, self.root.text
-        return matches[-1].attrs[attribute]
-
-    async def follow(self, text: str) -> str:
-        return await self.open(self.find("href", text))
-
-    async def press(self, label: str, /, **values: object) -> Effect:
-        effect: Effect = await self.run(self.find("action", label), **values)
-        await (self.open(effect.go) if effect.go else self.refresh("uploads"))
-        return effect
-
-    async def choose(self, *files: ChosenFile) -> str:
-        picker = next(each for each in self.root.walk() if "multiple" in each.attrs)
-        await self.run(picker.attrs["action"], files=files)
-        return await self.refresh("uploads")
-
-    async def wait_for(self, text: str) -> None:
-        async def is_shown() -> bool:
-            return text in await self.open()
-
-        await eventually(is_shown, text)
-
-
-async def go_offline(phone: Phone, app: App) -> None:
-    phone.is_online = False
-    app.wake()
-    await eventually(lambda: app.status.state == "offline")
+from tests.web.phone import ESSAY, Phone, failure, with_phone
+from tests.web.stranded_work import list_rejected, strand_work
+from tests.web.tab import Tab, go_offline
 
 
 def test_a_quiz_on_paper_says_so_and_does_not_send_students_to_a_computer(classroom: Classroom) -> None:
@@ -135,23 +70,6 @@ def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) 
             assert not [each for each in tab.root.walk() if each.attrs.get("id") == "form"]
 
     with_phone(classroom, scenario)
-
-
-async def lose_confirmation(app: App, action: Coroutine[Any, Any, object]) -> None:
-    """Run an action whose command reaches the school, but whose reply does not reach the device."""
-    link = (await app.session()).link
-    send = link.call
-
-    async def lose_reply(request: Request[Any], **options: Any) -> Any:
-        response = await send(request, **options)
-        if isinstance(request, Submit):
-            raise NodeUnreachableError("The connection was lost.")
-        return response
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(link, "call", lose_reply)
-        with pytest.raises(NodeUnreachableError):
-            await action
 
 
 def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:

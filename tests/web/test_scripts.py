@@ -33,11 +33,10 @@ from tests.support.returned_scripts import (
     wait_for_sync,
 )
 from tests.support.scripts import give_script, page_jpeg, upload_page
-from tests.web.chromium import open_phone
-from tests.web.test_app import Phone, with_phone
-from tests.web.test_page import see, tap
-from tests.web.test_round_trips import count_round_trips
-from tests.web.test_screens import Tab, lose_confirmation
+from tests.web.chromium import open_phone, see, tap
+from tests.web.phone import Phone, with_phone
+from tests.web.round_trips import count_round_trips
+from tests.web.tab import Tab, lose_confirmation
 
 
 def images(tab: Tab) -> list[bytes]:

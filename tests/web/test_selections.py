@@ -12,9 +12,9 @@ from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.web.uploads import ChosenFile, StoredUpload, UploadStage
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom
+from tests.web.phone import ESSAY, Phone, with_phone
 from tests.web.photos import camera_photo, save_image
-from tests.web.test_app import ESSAY, Phone, with_phone
-from tests.web.test_screens import Tab, go_offline
+from tests.web.tab import Tab, go_offline
 
 LARGE = (2400, 1800)
 SMALL = (400, 300)

@@ -1,11 +1,8 @@
 """The page in Chromium, behind 256 kbit/s."""
 
 import asyncio
-import contextlib
 import random
 import re
-from collections.abc import AsyncIterator
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -17,45 +14,12 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
-from tests.web.chromium import open_phone, wait_until_cached
-from tests.web.test_page import see, tap
+from tests.web.chromium import open_phone, see, tap, wait_until_cached
+from tests.web.slow_line import open_line
 
 pytestmark = pytest.mark.slow
 
 TRANSFER_MS = 180_000
-
-
-@dataclass
-class Line:
-    """A TCP proxy. While it is slow, all its connections share 256 kbit/s in each direction."""
-
-    url: str = ""
-    is_slow: bool = False
-    uploaded: int = 0
-
-
-@contextlib.asynccontextmanager
-async def open_line(port: int) -> AsyncIterator[Line]:
-    line = Line()
-    uplink = asyncio.Lock()
-    downlink = asyncio.Lock()
-
-    async def relay(source: asyncio.StreamReader, target: asyncio.StreamWriter, wire: asyncio.Lock) -> None:
-        with contextlib.closing(target), contextlib.suppress(OSError):
-            while data := await source.read(4_000 if line.is_slow else 1 << 20):
-                async with wire:
-                    await asyncio.sleep(len(data) / 32_000 if line.is_slow else 0)
-                line.uploaded += len(data) if wire is uplink else 0
-                target.write(data)
-                await target.drain()
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        replies, requests = await asyncio.open_connection("127.0.0.1", port)
-        await asyncio.gather(relay(reader, requests, uplink), relay(replies, writer, downlink))
-
-    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", 0)) as server:
-        line.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        yield line
 
 
 def test_a_file_is_sent_across_a_closed_tab_and_downloaded_with_its_time_left(

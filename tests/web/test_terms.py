@@ -4,10 +4,10 @@ from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
-from tests.e2e.gradebook.test_gradebook import paste, release
 from tests.e2e.lab import Classroom
+from tests.support.gradebook import paste, release
 from tests.support.terms import define_terms
-from tests.web.test_app import Phone, with_phone
+from tests.web.phone import Phone, with_phone
 
 
 def texts(element: Element | None) -> list[str]:

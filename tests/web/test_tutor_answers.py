@@ -9,7 +9,7 @@ from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
 from tests.views.sample_conversations import exchange
-from tests.web.test_rich_text import find
+from tests.web.elements import find
 
 SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
 ANSWER = ExchangeState("Why?", phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(SOURCE,))

@@ -12,47 +12,19 @@ from lms_desktop.client.audit.rejections import load_author_notices, load_staff_
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
-from lms_desktop.client.session import Session
-from lms_desktop.protocol.local import ItemState, ListOutbox, OutboxItem
 from lms_desktop.school.submissions.submissions import (
     SubmissionRow,
     list_assignment_submissions,
     list_submission_versions,
 )
-from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
+from lms_desktop.trust.receipts import ArrivalProof
 from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
 from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
-from tests.web.test_app import ESSAY, SCAN, Phone, failure, with_phone
-
-
-async def strand_work(phone: Phone) -> tuple[ArrivalReceipt, Session]:
-    """Submit at night, and start the school without the gateway. Also return the administrator."""
-    lab = phone.classroom
-    gateway, *others = lab.school.nodes
-    for node in others:
-        node.kill()
-    async with phone.tab() as app:
-        await app.uploads.add(lab.assignment, "Essay", [SCAN, ESSAY])
-        (arrival,) = await eventually(lambda: app.uploads.arrivals(lab.assignment))
-        await phone.home.admin.status()
-        assert await app.uploads.list() == []
-    gateway.kill()
-    await asyncio.gather(*(node.restart() for node in others))
-
-    async def has_quorum() -> bool:
-        return all([(await node.status()).quorum for node in others])
-
-    await eventually(has_quorum)
-    return arrival, await sign_in(lab.school, "ines", others[0])
-
-
-async def list_rejected(session: Session, author: int) -> list[OutboxItem]:
-    """Return an author's rejected commands in the outbox of the session's computer."""
-    items = await session.link.call(ListOutbox(author))
-    return [item for item in items if item.state is ItemState.REJECTED]
+from tests.web.phone import ESSAY, SCAN, Phone, failure, with_phone
+from tests.web.stranded_work import list_rejected, strand_work
 
 
 def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom) -> None:

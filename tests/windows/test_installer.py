@@ -28,13 +28,13 @@ from lms_desktop.demo.nodes import DemoNode, release_ports, reserve_ports
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import GetStatus, ListOutbox, NodeStatus
 from lms_desktop.school.courses.assignments import get_assignment
-from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.gui.driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
+from tests.support.gradebook import percents
 from tests.support.polling import eventually, until
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.tutor.model_folders import write_scripted_gpt2

@@ -27,7 +27,7 @@ from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.trust.tutor_messages import AnswerStatus
-from tests.client.tutor.test_tutor import collect_updates, scripted_session
+from tests.client.tutor.scripted_session import collect_updates, scripted_session
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.discussions import add_topic
 

@@ -4,28 +4,21 @@ The node and its ledger are real. The tutor is scripted so that it can lie, rest
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import Callable, Sequence
+from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignedOutError, TutorDisabledError
 from lms_desktop.client.session import CommandRef, Session
-from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.client.tutor import conversations, tutor, tutor_settings, tutor_trials
 from lms_desktop.client.tutor.exchanges import Exchange
-from lms_desktop.client.tutor.tutor import (
-    TextDelta,
-    TutorAnswered,
-    TutorFailed,
-    TutorRequest,
-    TutorUpdate,
-)
+from lms_desktop.client.tutor.tutor import TextDelta, TutorAnswered, TutorFailed, TutorRequest, TutorUpdate
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.school import deadlines
@@ -38,41 +31,11 @@ from lms_desktop.school.tutor.tutor import (
 from lms_desktop.trust import tutor_messages
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
-from tests.client.scripted_tutor import DOCUMENT, QUOTE, ScriptedTutor
+from tests.client.scripted_tutor import QUOTE, ScriptedTutor
+from tests.client.tutor.scripted_session import QUOTED, collect_updates, scripted_session
 from tests.e2e.lab import HOUR_MS, Classroom
 
-TIMEOUT_S = 60.0
 Script = Callable[[TutorQuestion], Sequence[tutor_protocol.AnswerUpdate]]
-SOURCE = tutor_messages.QuotedPassage(DOCUMENT, 2, QUOTE, 512)
-RELEVANT = tutor_protocol.RelevanceChecked(tutor_messages.AnswerStatus.ANSWERED, 512, 380, "", SOURCE)
-QUOTED = tutor_protocol.SourcesRetrieved((SOURCE,))
-
-
-@asynccontextmanager
-async def scripted_session(
-    room: Classroom, timeouts: ClientTimeouts = UNATTENDED
-) -> AsyncIterator[tuple[Session, ScriptedTutor]]:
-    """Sign the first student in with a scripted tutor, which gives a valid answer by default."""
-    machine, username = room.school.nodes[0], room.students[0].person.username
-    link = ScriptedTutor(machine.data, timeouts)
-    link.script = lambda question: (
-        tutor_protocol.QuestionQueued(0, 0),
-        RELEVANT,
-        QUOTED,
-        tutor_protocol.AnswerSigned(link.sign_answer(question)),
-    )
-    link.start()
-    try:
-        await link.hello()
-        async with asyncio.timeout(TIMEOUT_S):
-            yield (
-                await signin.sign_in(
-                    link, username=username, passphrase=room.passphrase(username), user_data=machine.user_data
-                ),
-                link,
-            )
-    finally:
-        link.close()
 
 
 def new_request(
@@ -83,10 +46,6 @@ def new_request(
     return tutor.ask(
         session, course=room.course, assignment=room.assignment, conversation=conversation_id, text=text
     )
-
-
-async def collect_updates(request: TutorRequest) -> list[TutorUpdate]:
-    return [update async for update in request]
 
 
 async def await_answer(request: TutorRequest) -> Exchange:

@@ -39,12 +39,13 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.attendance import enrol_class, mark_lesson
+from tests.support.backups import back_up
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.staff import add_co_teacher
 
 
 @async_test
@@ -77,11 +78,6 @@ async def today_key(room: Classroom) -> LessonKey:
 async def lesson_of(session: Session, room: Classroom) -> Lesson:
     (lesson,) = (await load_register(session, course=room.course)).lessons
     return lesson
-
-
-async def add_co_teacher(room: Classroom) -> None:
-    staff = [room.instructor.person.number, room.admin.person.number]
-    await set_staff(room.instructor, course=room.course, people=staff)
 
 
 @async_test

@@ -8,7 +8,6 @@ from unittest.mock import AsyncMock, patch
 import pytest
 
 from lms_desktop.client.courses import extensions, staff
-from lms_desktop.client.courses.course import load_course_details
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
@@ -18,17 +17,16 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
-from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.resources import resource
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
+from tests.support.staff import add_assistant, save_group
 
 SUBMISSION_PDF = resource("courses", "reefs.pdf")
-TOM = NewPerson("tom", "Tom Assist", Role.INSTRUCTOR)
 
 
 async def readable_usernames(session: Session, assignment: int) -> set[str]:
@@ -38,28 +36,6 @@ async def readable_usernames(session: Session, assignment: int) -> set[str]:
     usernames = {item.person: item.username for item in await people.list_accounts(session)}
     pairs = zip(rows, details, strict=True)
     return {usernames[row.student] for row, item in pairs if not isinstance(item, CannotDecryptError)}
-
-
-async def add_assistant(classroom: Classroom) -> Session:
-    """Create and sign in Tom, who has no course yet."""
-    return await classroom.school.first_sign_in(
-        classroom.school.nodes[0], await people.add_person(classroom.admin, person=TOM)
-    )
-
-
-async def save_group(
-    classroom: Classroom, author: Session, students: list[Session], assistants: list[Session]
-) -> None:
-    """Create or update the course's only group, then rewrap keys as its author."""
-    await staff.save_group(
-        author,
-        course=classroom.course,
-        group=next(iter((await load_course_details(author, course=classroom.course)).groups), None),
-        title="Monday",
-        students=[student.person.number for student in students],
-        assistants=[assistant.person.number for assistant in assistants],
-    )
-    await Rewrapper(author).run()
 
 
 async def submitted_assignment(classroom: Classroom) -> int:

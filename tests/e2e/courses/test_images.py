@@ -21,8 +21,8 @@ from lms_desktop.school.courses.images import list_image_uploads
 from lms_desktop.school.courses.materials import Material, current_file_sizes
 from lms_desktop.text.markdown import read_image_url
 from tests.e2e.lab import Classroom, has_blob
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.disk_scan import find_secrets, samples
 from tests.support.images import png
 from tests.support.polling import eventually

@@ -50,23 +50,8 @@ from tests.support.course_exports import (
     png,
     quiz_slots,
 )
+from tests.support.course_imports import import_new, read, titles
 from tests.support.disk_scan import find_secrets
-
-
-async def read(path: Path) -> CheckedCourse:
-    return await read_course(path, Path(tempfile.mkdtemp(dir=path.parent)))
-
-
-async def import_new(session: Session, path: Path) -> int:
-    course = (await create_course(session, COURSE)).record_id
-    assert await CourseImport(session, course, await read(path)).run(ImportOptions()) == ImportExportReport(
-        (), ()
-    )
-    return course
-
-
-async def titles(session: Session, course: int) -> list[str]:
-    return [item.title for item in (await load_plan(session, course)).items]
 
 
 @pytest.fixture

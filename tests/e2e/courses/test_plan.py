@@ -25,12 +25,11 @@ from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
-from tests.e2e.courses.test_solutions import SECRET, add_solutions, copy_course, is_on_disk
+from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import Classroom, temporary_classroom
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
-from tests.e2e.test_saved_work import Events
-from tests.support.orphans import abandoned_history
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
+from tests.support.saved_work import Events
 
 
 async def entries(session: Session, course: int) -> list[tuple[int, str]]:

@@ -8,22 +8,12 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import copy, course, drafts, materials, solutions
 from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.tutor import tutor_settings
-from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.tutor.tutor import TutorMode
+from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
 from tests.support.course_items import add_material
-
-SECRET = "The answer to task 1 is forty-two."
-
-
-async def add_solutions(classroom: Classroom, folder: Path) -> None:
-    (folder / "answers.txt").write_text(SECRET, "utf-8")
-    content = Material("Answered", solutions=Solutions(classroom.assignment))
-    await add_material(
-        classroom.instructor, course=classroom.course, content=content, paths=[folder / "answers.txt"]
-    )
 
 
 async def publish_drafts(classroom: Classroom, number: int) -> course.CourseDetails:
@@ -44,21 +34,6 @@ async def unpublish_assignment(classroom: Classroom) -> None:
     await drafts.unpublish(
         classroom.instructor, course=classroom.course, item_id=classroom.assignment, content=row.content
     )
-
-
-async def copy_course(classroom: Classroom, plan: copy.CopyPreview | None = None) -> course.CourseDetails:
-    plan = plan or await copy.preview_copy(classroom.instructor, course=classroom.course, days=364)
-    number, failures = await copy.copy_course(
-        classroom.instructor, plan=plan, content=Course("Next year", "T-2", "")
-    )
-    assert failures == []
-    return await course.load_course_details(classroom.instructor, course=number)
-
-
-def is_on_disk(classroom: Classroom) -> bool:
-    machine = classroom.school.nodes[0]
-    machine.stop()
-    return any(SECRET.encode() in path.read_bytes() for path in machine.data.rglob("*") if path.is_file())
 
 
 def test_unreleased_solutions_are_never_stored_in_plaintext(classroom: Classroom, tmp_path: Path) -> None:

@@ -31,8 +31,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
 from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
-from tests.support.orphans import abandoned_history
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
 

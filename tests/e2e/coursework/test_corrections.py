@@ -55,14 +55,13 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file, sign_in
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
-from tests.e2e.test_saved_work import Events
 from tests.support.course_items import archive_material
 from tests.support.discussions import texts, topic_content
-from tests.support.orphans import abandoned_history
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
 from tests.support.rubrics import LENIENT, RUBRIC
+from tests.support.saved_work import Events
 
 ITEM = 7
 """The plan ID."""

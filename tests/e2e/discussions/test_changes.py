@@ -25,12 +25,18 @@ from lms_desktop.school.discussions.listing import PostFilter, list_topics_to_sh
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent
 from lms_desktop.school.encrypted_items import ItemPlaintext, WrappedKey
 from lms_desktop.trust.item_encryption import generate_item_key
-from tests.e2e.discussions.test_discussions import post, reset_passphrase, start_topic
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.support.async_tests import async_test
-from tests.support.discussions import add_topic, crack_posts, texts, topic_content
-from tests.support.orphans import abandoned_history
+from tests.support.discussions import (
+    add_topic,
+    crack_posts,
+    post,
+    reset_passphrase,
+    start_topic,
+    texts,
+    topic_content,
+)
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
 
 DAMAGED = "This post is damaged and cannot be read."

@@ -20,7 +20,6 @@ from lms_desktop.client.discussions.topics import (
     load_post_history,
     load_student_posts,
     prepare_post,
-    write_post,
 )
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -40,37 +39,28 @@ from lms_desktop.school.discussions.topics import get_topic, list_topics
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.trust.topic_keys import sign_topic_key
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.gateway.support import open_home
 from tests.support.async_tests import async_test
-from tests.support.discussions import add_topic, crack_posts, texts, topic_content
+from tests.support.backups import back_up, restore_latest
+from tests.support.discussions import (
+    add_topic,
+    crack_posts,
+    post,
+    reset_passphrase,
+    start_topic,
+    texts,
+    topic_content,
+)
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 
 AWAITS_KEY = "You can read this post once an instructor has signed in."
 
 
-async def start_topic(room: Classroom, mode: TopicMode = TopicMode.OPEN) -> int:
-    topic = await add_topic(room, topic_mode=mode)
-    await Rewrapper(room.instructor).run()
-    return topic
-
-
-async def post(author: Session, topic: int, text: str, parent: int | None = None) -> int:
-    return (await write_post(author, assignment=topic, text=text, parent=parent)).record_id
-
-
 async def add_person(room: Classroom, name: str, role: Role = Role.STUDENT) -> Session:
     invitation = await people.add_person(room.admin, person=people.NewPerson(name.lower(), name, role))
     return await room.school.first_sign_in(room.school.nodes[0], invitation)
-
-
-async def reset_passphrase(room: Classroom, person: Session, inviter: Session) -> Session:
-    account = next(row for row in await people.list_accounts(inviter) if row.person == person.person.number)
-    return await room.school.first_sign_in(
-        room.school.nodes[0], await people.reinvite(inviter, person=account)
-    )
 
 
 @async_test

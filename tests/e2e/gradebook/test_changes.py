@@ -27,20 +27,12 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from tests.client import pdfs
-from tests.e2e.gradebook.test_gradebook import add_column, load, paste, percents, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.node.launcher import node_command
 from tests.support.course_items import archive_assignment
 from tests.support.exams import open_exam
+from tests.support.gradebook import add_column, edit, load, paste, percents, release, set_scheme
 from tests.support.quiz_items import sample_quiz
-
-
-async def edit(room: Classroom, assignment: int, *, rescale: bool = True, **fields: Any) -> None:
-    row = await course.get_assignment(room.instructor, assignment)
-    content = replace(row.content, **fields)
-    await course.edit_assignment(
-        room.instructor, assignment=assignment, replaces=row.revision, content=content, rescale=rescale
-    )
 
 
 async def seen(room: Classroom, assignment: int) -> tuple[int | None, int]:

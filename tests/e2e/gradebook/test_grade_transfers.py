@@ -36,11 +36,11 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
-from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.exams import open_exam
+from tests.support.gradebook import add_column, paste, percents, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz

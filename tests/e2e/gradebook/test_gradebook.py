@@ -3,7 +3,6 @@
 import asyncio
 import csv
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec.structs import astuple, replace
@@ -17,7 +16,6 @@ from lms_desktop.client.courses import copy, course, extensions, staff
 from lms_desktop.client.dashboard import load_student_overview
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings
-from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -25,7 +23,6 @@ from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading.grade_csv import export_grades, preview_import
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
@@ -33,48 +30,15 @@ from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import set_language
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.support.gradebook import add_column, load, paste, percents, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.support.small_school.gradebook import seed_gradebook
-
-
-async def load(room: Classroom, session: Session | None = None) -> Gradebook:
-    return await load_gradebook(session or room.instructor, course=room.course)
-
-
-async def percents(room: Classroom, session: Session | None = None) -> list[int | None]:
-    return [line.percent for line in (await load(room, session)).lines]
-
-
-async def paste(room: Classroom, text: str, column: int = 0, **options: Any) -> int:
-    """Paste at the first row and return the number of changed cells."""
-    edits = [
-        edit for edit in editing.parse_paste(await load(room), text, row=0, column=column) if edit.is_change
-    ]
-    assert await editing.save_edits(room.instructor, course=room.course, edits=edits, **options) == []
-    return len(edits)
-
-
-async def release(room: Classroom, assignment: int) -> None:
-    await release_grades(
-        room.instructor, preview=await preview_release(room.instructor, assignment=assignment)
-    )
-
-
-async def add_column(room: Classroom, title: str = "Oral") -> int:
-    return await settings.save_manual_column(
-        room.instructor, course=room.course, column=ManualColumn(title, 1000)
-    )
-
-
-async def set_scheme(room: Classroom, scheme: GradingScheme) -> None:
-    await settings.save_scheme(room.instructor, course=room.course, scheme=scheme, replaces=None)
 
 
 @pytest.mark.smoke

@@ -37,12 +37,11 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.quizzes import AttemptExtend, QuizRow
-from tests.e2e.gradebook.test_changes import edit
-from tests.e2e.gradebook.test_gradebook import load, percents, release, set_scheme
 from tests.e2e.lab import COURSE, ONE_NODE, Classroom, copy_classroom
 from tests.gateway.support import open_home
 from tests.node.launcher import node_command, set_clock
 from tests.support.exams import open_exam
+from tests.support.gradebook import edit, load, percents, release, set_scheme
 from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
 

@@ -13,10 +13,10 @@ from lms_desktop.client.gradebook.scheme_conflicts import (
     merge_lost_settings,
 )
 from lms_desktop.client.gradebook.settings import save_scheme
-from tests.e2e.attendance.test_attendance import add_co_teacher
-from tests.e2e.gradebook.test_gradebook import add_column
 from tests.e2e.lab import Classroom
 from tests.e2e.laptop import Laptop, add_laptop
+from tests.support.gradebook import add_column
+from tests.support.staff import add_co_teacher
 from tests.support.terms import define_terms
 
 SCALE = (ScaleStep("Pass", 5000), ScaleStep("Fail", 0))

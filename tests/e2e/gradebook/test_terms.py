@@ -30,9 +30,9 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.trust.grade_reports import GradeReport
-from tests.e2e.courses.test_import_export import import_new
-from tests.e2e.gradebook.test_gradebook import add_column, load, paste, release, set_scheme
 from tests.e2e.lab import DAY_MS, Classroom
+from tests.support.course_imports import import_new
+from tests.support.gradebook import add_column, load, paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.terms import define_terms

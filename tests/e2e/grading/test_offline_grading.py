@@ -20,9 +20,9 @@ from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release
 from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.laptop import Laptop, add_laptop
+from tests.support.gradebook import add_column, paste, percents, release
 
 WEEKENDS = [
     ({"saturday": 7}, 7),

@@ -36,8 +36,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.grades import list_grades_by_id
 from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, submit_file
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items

@@ -24,19 +24,11 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.machines.machines import list_machines
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, read_single_file, sign_in, submit_file
-from tests.e2e.laptop import add_laptop
+from tests.e2e.laptop import activate, add_laptop, is_ready
 from tests.support.course_items import add_material
 from tests.support.polling import eventually
 
 RUBRIC = Rubric((Criterion(1, "Work", CriterionKind.LEVELS, POINTS, (RubricItem(1, "Good", POINTS),)),))
-
-
-async def activate(session: Session) -> None:
-    await course.activate_courses(session, await course.list_courses(session))
-
-
-async def is_ready(session: Session) -> bool:
-    return (await session.status()).offline_files == OfflineFiles(0, 0)
 
 
 async def is_synced(session: Session) -> bool:

@@ -33,11 +33,11 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
 from lms_desktop.school.deadlines import DAY, HOUR
 from lms_desktop.school.machines.lifecycle import Void
-from tests.e2e.gradebook.test_gradebook import load, paste, percents, release, set_scheme
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, submit_file
 from tests.e2e.laptop import add_laptop
 from tests.node.launcher import node_command, set_clock
 from tests.support.exams import open_exam
+from tests.support.gradebook import load, paste, percents, release, set_scheme
 from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
 

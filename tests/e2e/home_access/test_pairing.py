@@ -20,8 +20,8 @@ from lms_desktop.trust.devices import DeviceKey, PairingClaim
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from tests.e2e.home_access.devices import claim, enable_access
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.disk_scan import find_secrets
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually

@@ -2,8 +2,6 @@
 
 import asyncio
 import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,32 +12,13 @@ from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.shell import admin
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.real_kdf,
     pytest.mark.skipif(os.name != "posix", reason="other systems read passphrases only from the console"),
 ]
-
-
-def admin(*arguments: str, stdin: str = "", status: int = 0, user: Path | None = None) -> str:
-    """Run an admin subcommand and return its output.
-
-    It runs without a terminal, so that it reads secrets from stdin. `user` is the user data folder.
-    """
-    home = {} if user is None else {"LMS_DESKTOP_USER_DATA": str(user)}
-    result = subprocess.run(
-        [sys.executable, "-m", "lms_desktop", "admin", *arguments],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        check=False,
-        start_new_session=True,
-        env={**os.environ, "LANGUAGE": "en", **home},
-    )
-    assert result.returncode == status, result.stdout + result.stderr
-    assert "Traceback" not in result.stderr
-    return result.stdout + result.stderr
 
 
 def test_backup_check_and_restore_from_the_command_line(tmp_path: Path) -> None:

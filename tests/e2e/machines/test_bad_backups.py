@@ -24,8 +24,8 @@ from lms_desktop.protocol.local import JoinSchool, RestoreEntries, StartRestore
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.templates import Template, Templates
 
 UNKNOWN_SIGNER = SigningKey(bytes([8]) * 32)

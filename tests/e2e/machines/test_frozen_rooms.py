@@ -18,8 +18,8 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.machines.machines import list_machines, list_tokens
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, sign_in, submit_file
-from tests.e2e.machines.test_guest_machines import boot
 from tests.node.launcher import node_command
+from tests.support.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

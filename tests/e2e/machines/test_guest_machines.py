@@ -1,19 +1,17 @@
 """Guest machines, which are wiped at boot, join automatically and can submit work."""
 
 import asyncio
-import shutil
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.machines import machines
-from lms_desktop.client.machines.setup import SetupStage, get_setup_status
 from lms_desktop.client.signin import sign_in
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import PROVISIONING_FILE
-from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node.membership.guest import GUEST_FILE
 from lms_desktop.protocol.local import ItemState, MachineInfo
@@ -22,32 +20,14 @@ from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.support.guest_machines import boot, wipe
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
 
-async def boot(computer: DemoNode) -> None:
-    """Start the node and wait until it has joined the cluster automatically."""
-    computer.start()
-    await computer.wait_until_ready()
-
-    async def joined() -> bool:
-        return (await get_setup_status(computer.link)).stage is SetupStage.READY
-
-    await eventually(joined)
-
-
 async def guests(classroom: Classroom) -> list[SchoolMachine]:
     return [row for row in await classroom.admin.query(list_machines) if row.is_guest]
-
-
-def wipe(computer: DemoNode) -> None:
-    """Simulate a reset at boot, which leaves only the provisioning file."""
-    file = (computer.data / PROVISIONING_FILE).read_bytes()
-    shutil.rmtree(computer.data)
-    computer.data.mkdir()
-    (computer.data / PROVISIONING_FILE).write_bytes(file)
 
 
 def test_wiped_guest_rejoins_and_its_old_record_is_retired(tmp_path: Path) -> None:

@@ -22,8 +22,8 @@ from lms_desktop.protocol.local import GetRecoveryPreview, ItemState
 from lms_desktop.school.tutor.tutor import list_author_exchanges, list_conversation_exchanges
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, sign_in, submit_file
-from tests.e2e.machines.test_guest_machines import boot
 from tests.node.launcher import node_command
+from tests.support.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

@@ -19,7 +19,7 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.machines import backup, machines, restore, setup
+from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
@@ -27,44 +27,17 @@ from lms_desktop.client.submissions.receipts import load_receipt, render_receipt
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
-from lms_desktop.protocol.local import CompletedBackup, ItemState
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, restore_latest
 from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.small_school.gradebook import seed_gradebook
-
-
-async def back_up(session: Session, folder: Path) -> CompletedBackup:
-    """Configure the folder, start a backup and wait until it is verified."""
-    await backup.configure_backup(session, folder=str(folder), hour=2, keep=3)
-    before = (await backup.get_backup_state(session)).completed
-    await backup.start_backup(session)
-
-    async def finished() -> CompletedBackup | None:
-        state = await backup.get_backup_state(session)
-        assert not state.error, state.error
-        return state.completed if state.running is None and state.completed != before else None
-
-    return await eventually(finished)
-
-
-async def restore_latest(
-    machine: DemoNode, folder: Path, key: str, passphrase: str, username: str = "ines"
-) -> restore.RestoreResult:
-    newest, *_ = await restore.find_backups(folder)
-    return await restore.restore_school(
-        machine.link,
-        backup=newest.path,
-        recovery_key=key,
-        username=username,
-        passphrase=passphrase,
-        on_progress=lambda result, total: None,
-    )
 
 
 def verify(receipt_file: Path, machine: DemoNode) -> str:

@@ -27,10 +27,10 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.messages.threads import get_thread
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, sign_in, submit_file
-from tests.e2e.people.test_lost_passphrase import add_colleague
 from tests.support.async_tests import async_test
 from tests.support.discussions import add_topic
 from tests.support.polling import eventually
+from tests.support.staff import add_colleague
 
 TEXT = "Your essay is missing."
 

@@ -25,9 +25,9 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.proctoring import start_sitting, withdraw_question
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions, load_student_questions
 from lms_desktop.school.courses.courses import Course
-from tests.e2e.courses.test_import_export import import_new, read
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
+from tests.support.course_imports import import_new, read
 from tests.support.paper_quizzes import PLAN_ID, find_test, publish_test
 from tests.support.polling import eventually
 

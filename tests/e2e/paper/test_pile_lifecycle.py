@@ -37,19 +37,19 @@ from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.records import list_records
-from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.lab import Classroom, has_blob, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.paper.room import PaperRoom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.attendance import enrol_class
+from tests.support.backups import back_up
 from tests.support.orphans import abandoned_history, grading_row
 from tests.support.piles import add_scans, print_copies, read_as
 from tests.support.polling import eventually
 from tests.support.script_grading import put_on_paper
 from tests.support.scripts import page_jpeg
+from tests.support.staff import add_assistant, save_group
 
 
 async def erase_person(room: PaperRoom, person: int) -> None:

@@ -4,7 +4,6 @@ import asyncio
 import re
 from pathlib import Path
 
-import pypdfium2
 import pytest
 from msgspec.structs import replace
 
@@ -37,20 +36,17 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.paper.printing import PrintOptions
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.paper.print_runs import SPARE
-from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
 from tests.support.paper import Mark, scanner_pdf, write_copies
 from tests.support.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
+from tests.support.pdf_text import text_of
 from tests.support.polling import eventually
 from tests.support.script_grading import grade, grading_row, release_all
+from tests.support.staff import add_assistant, save_group
 
 CORRECT = ("Mercury", "bat", "whale")
-
-
-def text_of(pdf: bytes) -> str:
-    return " ".join(page.get_textpage().get_text_range() for page in pypdfium2.PdfDocument(pdf))
 
 
 async def prepare_sheets(teacher: Session, assignment: int, spares: int = 1) -> PreparedRun:

@@ -7,12 +7,11 @@ import pytest
 
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.annotation_store import AnnotationStore
-from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
-from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.grade_release import release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.script_download import download_scripts
 from lms_desktop.client.grading.script_release import ScriptRelease, release_scripts
@@ -26,44 +25,17 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_accounts, list_people
-from tests.documents.test_annotated_export import page_texts
-from tests.e2e.courses.test_groups import add_assistant, save_group
-from tests.e2e.grading.test_staff_laptop import activate, is_ready
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.laptop import add_laptop
-from tests.e2e.paper.room import PaperRoom
+from tests.e2e.laptop import activate, add_laptop, is_ready
+from tests.e2e.paper.grading_room import GradingRoom
 from tests.support import script_grading
 from tests.support.async_tests import async_test
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.pdf_text import page_texts
 from tests.support.piles import RUN, read_as
 from tests.support.polling import eventually
 from tests.support.scripts import give_script
-
-
-class GradingRoom(PaperRoom):
-    """Its methods act as `teacher`, and concern Mia unless they take a student."""
-
-    async def row(self) -> GradingRow:
-        return await script_grading.grading_row(self.teacher, self.assignment, self.mia)
-
-    async def grade(self, points: int = 1500, student: int = 0) -> None:
-        await script_grading.grade(self.teacher, self.assignment, student or self.mia, points)
-
-    async def annotate(self, page: int, text: str) -> None:
-        await script_grading.annotate(self.teacher, self.assignment, self.mia, page, text)
-
-    async def preview(self) -> ReleasePreview:
-        return await preview_release(self.teacher, assignment=self.assignment)
-
-    async def release(self) -> None:
-        await script_grading.release_all(self.teacher, self.assignment)
-
-    async def visible(self, index: int = 0) -> tuple[list[int] | None, list[str]]:
-        """Return the pages and comments that a student can decrypt."""
-        await settle_outbox(self.teacher)
-        student = self.classroom.students[index]
-        comments = await script_grading.readable_comments(student, self.course, self.assignment)
-        return await self.seen_by(student), comments
+from tests.support.staff import add_assistant, save_group
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from lms_desktop.client.paper import arranging
 from lms_desktop.school.submissions.submission_status import list_grading_summaries
 from lms_desktop.views.gradebook.grid import cell_appearance
 from tests.e2e.lab import Classroom
-from tests.e2e.paper.test_release import GradingRoom
+from tests.e2e.paper.grading_room import GradingRoom
 from tests.support import script_grading
 from tests.support.async_tests import async_test
 from tests.support.piles import read_as

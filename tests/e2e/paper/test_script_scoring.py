@@ -33,15 +33,15 @@ from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, restore_latest
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
 from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script, store_script
+from tests.support.staff import add_assistant, save_group
 
 CHOICE = "single_choice"
 RIGHT = {CHOICE: "Mercury"}

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import dashboard
-from lms_desktop.client.courses import course, extensions, staff
+from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.errors import CannotDecryptError, SignInError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
@@ -15,23 +15,16 @@ from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
-from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school import limits
 from lms_desktop.school.grading.rewrap import StaleItemRow, list_stale_items
 from tests.client import pdfs
-from tests.e2e.lab import (
-    DAY_MS,
-    Classroom,
-    new_assignment,
-    read_single_file,
-    submit_file,
-    temporary_classroom,
-)
+from tests.e2e.lab import DAY_MS, new_assignment, read_single_file, submit_file, temporary_classroom
 from tests.support.polling import eventually
+from tests.support.staff import add_colleague
 
 pytestmark = pytest.mark.slow
 
@@ -43,30 +36,6 @@ async def grade(session: Session, assignment: int, points: int, *, release: bool
     if release:
         preview = await preview_release(session, assignment=assignment)
         await release_grades(session, preview=preview)
-
-
-async def add_colleague(classroom: Classroom) -> Session:
-    """Add a second instructor to the course, signed in on the last machine."""
-    invitation = await people.add_person(
-        classroom.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR)
-    )
-    colleague = await classroom.school.first_sign_in(classroom.school.nodes[-1], invitation)
-    both = (classroom.instructor.person.number, colleague.person.number)
-
-    async def known() -> bool:
-        candidates = await staff.list_staff_candidates(classroom.instructor, course=classroom.course)
-        return any(item.username == "nora" and item.has_signed_in for item in candidates)
-
-    await eventually(known)
-    await staff.set_staff(classroom.instructor, course=classroom.course, people=both)
-
-    async def teaches() -> bool:
-        return classroom.course in [
-            card.course for card in await course.list_courses(colleague) if card.is_staff
-        ]
-
-    await eventually(teaches)
-    return colleague
 
 
 def test_reinvited_student_regains_earlier_items_after_rewrap(

@@ -14,8 +14,8 @@ from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPla
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.cohorts.cohorts import list_cohorts
-from tests.e2e.gradebook.test_gradebook import load, paste, percents, release
 from tests.e2e.lab import Classroom, sign_in
+from tests.support.gradebook import load, paste, percents, release
 from tests.support.pdf_text import page_text
 
 

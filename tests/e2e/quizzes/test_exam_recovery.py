@@ -35,10 +35,10 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
 from lms_desktop.school.records import linked_blob_manifests, list_records
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up, restore_latest
-from tests.e2e.quizzes.test_exams import begin, essay, history_of, texts, wait_for_quorum
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.blobs.files import overwrite_object
+from tests.support.backups import back_up, restore_latest
+from tests.support.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
 from tests.support.exams import open_exam, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually

@@ -23,12 +23,7 @@ from lms_desktop.client.quizzes.attempt import (
     resume_attempt,
     start_attempt,
 )
-from lms_desktop.client.quizzes.collecting import (
-    AttemptHistory,
-    choose_version,
-    collect_attempts,
-    load_attempt_histories,
-)
+from lms_desktop.client.quizzes.collecting import choose_version, collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.publishing import load_staff_questions
 from lms_desktop.client.quizzes.submitting import (
     list_queued_attempts,
@@ -37,53 +32,20 @@ from lms_desktop.client.quizzes.submitting import (
     uploaded_blobs,
 )
 from lms_desktop.client.quizzes.timing import set_extra_time
-from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.people.people import list_accounts
-from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.e2e.lab import Classroom, has_blob, sign_in
+from tests.support.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
 from tests.support.exams import SkippingClock, open_exam, write_essay
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 
-def texts(history: AttemptHistory) -> list[str]:
-    return [
-        "".join(answer.value() for answer in version.save.answers.responses) for version in history.versions
-    ]
-
-
-def essay(attempt: QuizAttempt) -> str:
-    return "".join(response.value() for response in attempt.responses.values())
-
-
 def minutes_left(attempt: QuizAttempt) -> int:
     return -(-((attempt.remaining_ms or 0) - 2_000) // MINUTE)
-
-
-async def history_of(room: Classroom, quiz: QuizRow) -> AttemptHistory:
-    (history,) = await load_attempt_histories(room.instructor, quiz)
-    return history
-
-
-async def begin(room: Classroom, text: str = "tilt") -> tuple[QuizRow, Session, QuizAttempt]:
-    student = room.students[0]
-    quiz = await open_exam(room.instructor, room.course, [student])
-    attempt = await start_attempt(student, quiz.assignment)
-    write_essay(attempt, text)
-    assert (await attempt.save(10)).durable
-    await attempt.send_heartbeat()
-    return quiz, student, attempt
-
-
-async def wait_for_quorum(session: Session, expected: bool) -> None:
-    async def matches() -> bool:
-        return (await session.status()).quorum == expected
-
-    await eventually(matches)
 
 
 @pytest.mark.parametrize("is_collected", [False, True])

@@ -11,8 +11,8 @@ from lms_desktop.client.machines import restore
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.lab import Classroom
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.quiz_items import ITEMS
 
 

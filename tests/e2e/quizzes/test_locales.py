@@ -33,11 +33,10 @@ from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.wordlist import words_as_digits
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom, sign_in
-from tests.e2e.machines.test_restore import back_up
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.exams import open_exam
-from tests.support.orphans import abandoned_history, grading_row
+from tests.support.orphans import abandoned_history, grading_row, wait_for_lost_changes
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 

@@ -37,8 +37,8 @@ from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.exams import EXAM, open_exam
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually

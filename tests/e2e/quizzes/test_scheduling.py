@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.audit import erasure
@@ -54,32 +54,19 @@ from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from lms_desktop.wire import encode
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.e2e.machines.test_restore import back_up
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.node.launcher import node_command
+from tests.support.backups import back_up
 from tests.support.exams import EXAM
-from tests.support.orphans import abandoned_history
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
 from tests.support.quiz_items import answers
+from tests.support.scheduled_quizzes import SLOT, WATER, skip_two_hours, write_quiz
 from tests.support.timeouts import WAIT_S
 
-SLOT = 7
-WATER = QuizItem("Write the formula of water.", ShortAnswer(answers(H2O=100)))
 AMMONIA = QuizItem("Write the formula of ammonia.", ShortAnswer(answers(NH3=100)))
 SCHEME = GradingScheme(
     (GradeCategory("Labs", 5000), GradeCategory("Tests", 5000)), rules=(GradeItemRule(SLOT, 1),)
 )
-
-
-async def write_quiz(
-    classroom: Classroom, settings: QuizSettings | None = None
-) -> tuple[ItemBank, QuizDraft]:
-    """Return a bank with one question, and an unsaved draft that asks it."""
-    bank = ItemBank(classroom.instructor, classroom.course)
-    (question,), _sent = await bank.add([WATER])
-    plan = QuizPlan((FixedQuestion(question),), settings or QuizSettings())
-    return bank, QuizDraft("Check", "", await bank.session.now_ms() + 3 * DAY_MS, plan)
 
 
 async def plan_item(session: Session, course_id: int) -> PlanItem:
@@ -105,13 +92,6 @@ async def take(staff: Session, student: Session, assignment: int, answer: str) -
     await student.wait_for_outcome(await attempt.submit(), "")
     results = await QuizScorer(staff, assignment).load()
     return attempt.prompts[0].text, results.all_counted()[student.person.number].total
-
-
-async def skip_two_hours(classroom: Classroom) -> None:
-    (machine,) = classroom.school.nodes
-    await classroom.school.kill(machine)
-    machine.command = node_command(ahead_ms=2 * HOUR_MS)
-    await classroom.school.restart(machine)
 
 
 def test_scheduled_exam_is_published_by_a_node_that_cannot_read_it(classroom: Classroom) -> None:

@@ -17,11 +17,10 @@ from lms_desktop.school.courses.materials import Material, Solutions, list_mater
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, submit_claiming, submit_file, temporary_classroom
-from tests.e2e.quizzes.test_scheduling import SLOT, skip_two_hours, write_quiz
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.node.launcher import node_command
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.orphans import abandoned_history, session_at, wait_for_lost_changes
 from tests.support.polling import eventually
+from tests.support.scheduled_quizzes import SLOT, skip_two_hours, write_quiz
 from tests.support.timeouts import WAIT_S
 
 

@@ -35,10 +35,12 @@ from tests.support.images import png
 from tests.support.orphans import (
     ESSAY,
     MARKED,
+    ORPHANS,
     RECOVERED,
     OrphanedIds,
     grading_row,
     session_at,
+    wait_for_lost_changes,
     write_sample_changes,
 )
 from tests.support.polling import eventually
@@ -46,7 +48,6 @@ from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 
 Recovered = tuple[DemoSchool, OrphanedIds]
-ORPHANS = 20
 MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
 
 
@@ -54,14 +55,6 @@ MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
 def recovered(templates: Templates) -> Iterator[Recovered]:
     with templates.copy(RECOVERED) as copy:
         yield copy
-
-
-async def wait_for_lost_changes(staff: Session, count: int = ORPHANS) -> list[lost_changes.LostChange]:
-    async def complete() -> bool:
-        return await lost_changes.count_lost_changes(staff) == count
-
-    await eventually(complete)
-    return (await lost_changes.load_lost_changes(staff)).own
 
 
 async def restore_question(school: DemoSchool) -> None:

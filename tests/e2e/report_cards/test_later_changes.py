@@ -32,11 +32,11 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.report_cards.term_reports import ReportedTotal
-from tests.e2e.gradebook.test_gradebook import add_column, paste, set_scheme
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
-from tests.e2e.report_cards.test_report_cards import Year, play, start_year
+from tests.e2e.report_cards.year import Year, play, start_year
 from tests.support.attendance import mark_lesson
+from tests.support.gradebook import add_column, paste, set_scheme
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all

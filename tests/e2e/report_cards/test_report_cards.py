@@ -3,9 +3,7 @@
 import asyncio
 import hashlib
 import io
-from collections.abc import Awaitable, Callable
 from contextlib import closing
-from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import patch
 
@@ -26,25 +24,22 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines.restore import restore_school
-from lms_desktop.client.people import people
 from lms_desktop.client.records import read_blob, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.report_cards import checking, class_cards, issuing, signing
 from lms_desktop.client.report_cards.checking import CardVerdict
-from lms_desktop.client.report_cards.class_cards import CardSheet, CardState
+from lms_desktop.client.report_cards.class_cards import CardState
 from lms_desktop.client.report_cards.drafts import ReportText, RivalText
-from lms_desktop.client.report_cards.issuing import IssueState, TermSheet
+from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.own_cards import load_own_card, load_own_cards
 from lms_desktop.client.report_cards.pdf import render_card
 from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
-from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import get_records, list_records
 from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
 from lms_desktop.school.report_cards.term_reports import (
@@ -56,92 +51,16 @@ from lms_desktop.school.report_cards.term_reports import (
     TutorComment,
 )
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
-from tests.e2e.gradebook.test_gradebook import add_column, paste, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.e2e.report_cards.year import Year, play
 from tests.support.attendance import mark_lesson
+from tests.support.backups import back_up
+from tests.support.gradebook import add_column, paste, release, set_scheme
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.terms import define_terms
-
-
-@dataclass
-class Year:
-    """Mia and Yusuf are in Tom's tutor group. Mia has 18 of 20 in Omar's course."""
-
-    room: Classroom
-    tom: Session
-    group: int
-    terms: list[SchoolTerm]
-
-    @property
-    def term(self) -> SchoolTerm:
-        return self.terms[0]
-
-    async def grades(self, session: Session | None = None) -> TermSheet:
-        room = self.room
-        return await issuing.load_term_sheet(session or room.instructor, course=room.course, term=self.term)
-
-    async def states(self) -> list[IssueState]:
-        sheet = await self.grades()
-        return list(map(sheet.state, sheet.lines))
-
-    async def issue(self, comment: str = "Works hard.") -> None:
-        room = self.room
-        await issue_all(room.instructor, room.course, self.term, {room.students[0]: ReportText("", comment)})
-
-    async def cards(self, session: Session | None = None, group: int = 0) -> CardSheet:
-        return await class_cards.load_card_sheet(
-            session or self.tom, course=group or self.group, term=self.term
-        )
-
-    async def card_states(self) -> list[CardState]:
-        sheet = await self.cards()
-        return list(map(sheet.state, sheet.lines))
-
-    async def release(self) -> list[ReportCard]:
-        return await release_all(self.tom, self.group, self.term)
-
-    async def verdict(self, file: bytes) -> CardVerdict:
-        return (await checking.check_file(self.room.admin.query, file)).verdict
-
-    async def add_instructor(self, name: str) -> Session:
-        return await add_instructor(self.room, name)
-
-    async def reset(self, session: Session) -> Session:
-        room = self.room
-        (account,) = (
-            row for row in await people.list_accounts(room.admin) if row.person == session.person.number
-        )
-        return await room.school.first_sign_in(
-            room.school.nodes[0], await people.reinvite(room.admin, person=account)
-        )
-
-
-async def add_instructor(room: Classroom, name: str) -> Session:
-    invitation = await people.add_person(
-        room.admin, person=people.NewPerson(name.lower(), name, Role.INSTRUCTOR)
-    )
-    return await room.school.first_sign_in(room.school.nodes[0], invitation)
-
-
-async def start_year(room: Classroom) -> Year:
-    tom = await add_instructor(room, "Tom")
-    year = Year(
-        room, tom, await add_tutor_group(room.admin, tom, room.students), await define_terms(room.admin)
-    )
-    await paste(room, "18")
-    await release(room, room.assignment)
-    return year
-
-
-def play(room: Classroom, scenario: Callable[[Year], Awaitable[None]]) -> None:
-    async def run() -> None:
-        await scenario(await start_year(room))
-
-    asyncio.run(run())
 
 
 def text_of(pdf: bytes) -> str:

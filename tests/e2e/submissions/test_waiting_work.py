@@ -35,9 +35,9 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in, submit_file
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.backups import back_up
 from tests.support.course_items import archive_assignment
 from tests.support.disk_scan import find_secrets
 from tests.support.exams import open_exam, write_essay

@@ -35,8 +35,8 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, restore_latest
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.practice import publish_practice, skill_question

@@ -37,8 +37,8 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, restore_latest
 from tests.support.course_items import archive_assignment
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually

@@ -4,7 +4,6 @@ import asyncio
 import os
 import shutil
 import zipfile
-from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -36,31 +35,13 @@ from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
 from tests.e2e.lab import DAY_MS, Classroom, has_blob, new_assignment
-from tests.e2e.quizzes.test_exams import wait_for_quorum
+from tests.support.exam_attempts import wait_for_quorum
 from tests.support.exams import SkippingClock
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.workspaces import contents, save, write
 
 STARTER = {"main.py": "start", "data.txt": "1 2 3"}
-
-
-def contents(workspace: Workspace) -> dict[str, str]:
-    root = workspace.folder.path
-    return {path.relative_to(root).as_posix(): path.read_text() for path in root.rglob("*") if path.is_file()}
-
-
-def write(root: Path, files: Mapping[str, str]) -> list[Path]:
-    for name, text in files.items():
-        (root / name).parent.mkdir(parents=True, exist_ok=True)
-        (root / name).write_text(text)
-    return [root / name for name in files]
-
-
-async def save(workspace: Workspace, files: Mapping[str, str], *, checkpoint: bool = False) -> None:
-    write(workspace.folder.path, files)
-    await workspace.sync(checkpoint=checkpoint, wait_s=10)
-    for item in await workspace.session.pending() if checkpoint else ():
-        await workspace.session.wait_for_outcome(item, "")
 
 
 class Computers:

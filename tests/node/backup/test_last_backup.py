@@ -1,9 +1,7 @@
 """The time of the latest backup spreads to every machine and persists across restarts."""
 
 import asyncio
-import sqlite3
 import time
-from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -14,9 +12,12 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.local import SchoolBackup
 from lms_desktop.protocol.peers import BackupRecord, CompareBackups
-from lms_desktop.school import rules
+from tests.node.backup.databases import close_connections, machines_db
 from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.support.polling import eventually
+
+__all__ = ["close_connections"]
+
 
 NAMES = {1: "A", 2: "B", 3: "C"}
 DAY = 86_400_000
@@ -24,32 +25,6 @@ DAY = 86_400_000
 
 def now_ms() -> int:
     return time.time_ns() // 1_000_000
-
-
-CONNECTIONS: list[sqlite3.Connection] = []
-
-
-@pytest.fixture(autouse=True)
-def close_connections() -> Iterator[None]:
-    """Python 3.13 warns about unclosed connections."""
-    yield
-    while CONNECTIONS:
-        CONNECTIONS.pop().close()
-
-
-def machines_db(names: Mapping[int, str], storage_nodes: Collection[int]) -> sqlite3.Connection:
-    """Return a school database with these machines."""
-    db = sqlite3.connect(":memory:")
-    CONNECTIONS.append(db)
-    rules.create_tables(db)
-    for number, name in names.items():
-        db.execute(
-            "INSERT INTO school_machines (machine, name, curve, storage_node, host, port, files_port, "
-            "hardware, incarnation, rules, reported_at, gpu_host, laptop, timestamp) "
-            "VALUES (?, ?, ?, ?, '', 1, 1, x'', x'', 1, 0, 0, 0, 0)",
-            (number, name, bytes([number]), number in storage_nodes),
-        )
-    return db
 
 
 def make_tracker(folder: Path, station: Endpoint) -> LastBackupTracker:

@@ -33,8 +33,8 @@ from lms_desktop.protocol.local import (
     ListBackups,
 )
 from lms_desktop.protocol.peers import BackupRecord
-from tests.node.backup.test_last_backup import close_connections as close_connections
-from tests.node.backup.test_last_backup import machines_db
+from tests.node.backup.databases import close_connections as close_connections
+from tests.node.backup.databases import machines_db
 
 SHARE = str(Path("/share").absolute())
 HOUR = 3_600_000

@@ -18,7 +18,7 @@ from lms_desktop.protocol.peers import VerifyBlob
 from lms_desktop.trust.manifest import chunk_hash
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
 from tests.node.blobs.files import LARGE, store_blob, temporary_store
-from tests.node.blobs.test_swarm import run
+from tests.node.blobs.scenarios import run
 
 FILES = [random.Random(number).randbytes(LARGE) for number in range(4)]
 

@@ -14,7 +14,7 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.machine.timeouts import Timeouts
 from tests.node.blob_peers import connected_blob_peers
 from tests.node.blobs.files import LARGE, manifest_of, overwrite_object, store_blob
-from tests.node.blobs.test_swarm import run
+from tests.node.blobs.scenarios import run
 from tests.support.polling import eventually
 
 

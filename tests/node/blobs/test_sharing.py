@@ -26,7 +26,7 @@ from lms_desktop.protocol.rpc import Request
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, ChunkCopy, before_requests, connected_blob_peers, record_copies
 from tests.node.blobs.files import store_blob
-from tests.node.blobs.test_swarm import run
+from tests.node.blobs.scenarios import run
 from tests.support.polling import eventually
 
 STORAGE = (1, 2, 3)

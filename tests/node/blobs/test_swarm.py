@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-from collections.abc import Coroutine
 from pathlib import Path
 from typing import Any
 
@@ -18,18 +17,11 @@ from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
 from tests.node.blobs.files import store_blob, temporary_store
+from tests.node.blobs.scenarios import run
 from tests.support.polling import eventually
 
 DATA = random.Random(7).randbytes(300_000)
 CHUNK = 10_000
-
-
-def run(scenario: Coroutine[Any, Any, None]) -> None:
-    async def with_timeout() -> None:
-        async with asyncio.timeout(120):
-            await scenario
-
-    asyncio.run(with_timeout())
 
 
 def read_blob(store: BlobStore, manifest: Manifest) -> bytes:

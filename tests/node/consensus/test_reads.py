@@ -10,13 +10,8 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.primitives import CurveKeys
-from tests.node.replication.test_maintenance import (
-    MaintainedNode,
-    commit_many,
-    maintained_cluster,
-    wait_for_leader,
-)
-from tests.node.transport.test_local_server import RawClient
+from tests.node.local_rpc import RawClient
+from tests.node.maintained_cluster import MaintainedNode, commit_many, maintained_cluster, wait_for_leader
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

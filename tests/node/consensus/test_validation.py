@@ -27,7 +27,8 @@ from lms_desktop.protocol.consensus import (
     Server,
     encode_configuration,
 )
-from lms_desktop.wire import InvalidDataError, encode
+from lms_desktop.wire import encode
+from tests.node.fake_registry import FakeRegistry
 
 NOW = 1_800_000_000_000
 NIGHT = 12 * 3_600_000
@@ -97,24 +98,6 @@ def test_committed_future_timestamps_are_accepted_if_corroborated() -> None:
         assert check_timestamps(entries, lambda: 0, NOW, commit=2, peer_applied=peer_applied) == Cutoff(
             1, None
         )
-
-
-class FakeRegistry:
-    """A minimal `MachineRegistry`."""
-
-    def __init__(self, applied: int, storage_nodes: set[int], enrolled: set[int]) -> None:
-        self.applied = applied
-        self._storage_nodes = storage_nodes
-        self._enrolled = enrolled
-
-    def is_storage_node(self, machine: int) -> bool:
-        return machine in self._storage_nodes
-
-    def is_enrolled(self, machine: int) -> bool:
-        return machine in self._enrolled
-
-    def configuration_of(self, entry: Entry) -> Configuration:
-        raise InvalidDataError("This genesis belongs to another cluster.")
 
 
 def change(configuration: Configuration, admitted: int = 5, index: int = 10) -> list[Entry]:

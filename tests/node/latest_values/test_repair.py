@@ -12,7 +12,7 @@ from lms_desktop.node.latest_values.store import ValueQuota, ValueStore
 from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.protocol.latest_values import MAX_BATCH_VALUES, FetchValues, GetValues, PutStatus, ValueTimes
 from lms_desktop.trust.latest_value import LatestValue
-from tests.node.latest_values.test_store import CLUSTER, KEY, value
+from tests.node.latest_values.values import CLUSTER, KEY, value
 from tests.support.timeouts import WAIT_S
 
 

@@ -4,20 +4,14 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from lms_desktop.node.latest_values.store import ValueQuota, ValueStore
 from lms_desktop.protocol.latest_values import GetValues, PutStatus
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import SigningKey
+from tests.node.latest_values.values import CLUSTER, KEY, value
 
-CLUSTER = bytes(32)
-KEY = SigningKey(bytes(32))
 DEFAULT_QUOTA = ValueQuota()
-
-
-def value(key: SigningKey = KEY, **fields: object) -> LatestValue:
-    return replace(LatestValue("test", 1, 7, b"", 1, 1, 0, 60, bytes(500)), **fields).sign(CLUSTER, key)
 
 
 def put_all(

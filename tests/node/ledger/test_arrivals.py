@@ -16,7 +16,7 @@ from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope, envelope_hash, is_erased
 from lms_desktop.trust.receipts import ArrivalProof
 from lms_desktop.wire import decode
-from tests.node.ledger.test_clock_correction import MACHINE, Lab
+from tests.node.ledger.skewed_school import MACHINE, Lab
 from tests.node.log_builder import DUE, NOW, Author, LedgerReplica
 
 EVENING, MORNING = DUE - HOUR, DUE + 8 * HOUR

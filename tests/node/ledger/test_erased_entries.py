@@ -23,9 +23,9 @@ from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload,
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.node.endpoints import connected_endpoints
-from tests.node.ledger.test_purge import FakeHost, SignedLog, make_monitor, scenario
+from tests.node.ledger.signed_log import FakeHost, SignedLog, make_monitor
 from tests.node.log_builder import LedgerReplica, LogBuilder
-from tests.school.test_authorisation import Scenario
+from tests.school.sample_commands import Scenario, scenario
 from tests.school.world import ADMIN, MACHINE_A, fake_encrypted_item
 from tests.support.polling import eventually
 

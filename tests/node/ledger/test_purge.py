@@ -1,120 +1,43 @@
 """Purges remove content from the log, and replaying it still gives the same tables and digests."""
 
-from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.alarms import AlarmRegistry
-from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
 from lms_desktop.node.replication.gossip import PeerReport
-from lms_desktop.node.replication.missing_content import GRACE_TICKS, ContentFetcher
+from lms_desktop.node.replication.missing_content import GRACE_TICKS
 from lms_desktop.node.storage.compaction import compact, delete_compacted_rows, is_compaction_due, purge
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.consensus import Entry, EntryType, HardState
+from lms_desktop.protocol.consensus import HardState
 from lms_desktop.protocol.peers import MachineStatus
-from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Command
-from lms_desktop.trust.envelope import (
-    Envelope,
-    ErasedPayload,
-    Tombstone,
-    decode_payload,
-    encode_payload,
-    entry_head,
-)
-from lms_desktop.trust.primitives import SigningKey
+from lms_desktop.trust.envelope import Envelope, ErasedPayload, Tombstone, decode_payload, encode_payload
 from lms_desktop.wire import encode
+from tests.node.ledger.signed_log import (
+    FakeHost,
+    SignedLog,
+    are_identical,
+    insert_epoch,
+    make_monitor,
+    sign_command,
+)
 from tests.node.log_builder import LedgerReplica, dump_tables
 from tests.node.storage.helpers import SIZE, crash_and_reopen, run_steps
 from tests.school.first_week import FirstWeek
-from tests.school.test_authorisation import ALLOWED, Scenario, scenario
-from tests.school.world import ADMIN, KEYS, World, bank_comment, fake_encrypted_item, seed, signing_key_for
+from tests.school.sample_commands import ALLOWED, Scenario, scenario
+from tests.school.world import ADMIN, bank_comment, fake_encrypted_item, seed, signing_key_for
 
 __all__ = ["scenario"]
-
-
-class SignedLog:
-    """Turns a simulated school's commands into a real signed log, applied by one replica."""
-
-    def __init__(self, world: World) -> None:
-        self.cluster_id = world.genesis.cluster_id
-        self.epoch_starts = dict(
-            world.db.execute("SELECT position, timestamp FROM school_epochs WHERE epoch > 1")
-        )
-        self.replica = LedgerReplica()
-        self.timestamp = world.now - 60_000 * world.index
-        self.add(EntryType.GENESIS, world.genesis.raw)
-        for recorded in world.log:
-            author, client_session = recorded.context.author, recorded.context.client_session
-            self.timestamp = recorded.context.timestamp - 1
-            self.submit(author, recorded.command, client_session=client_session)
-
-    def add(self, kind: EntryType, payload: bytes) -> Entry:
-        index, self.timestamp = self.replica.ledger.applied + 1, self.timestamp + 1
-        head = entry_head(self.replica.ledger.head, index, 1, kind, self.timestamp, payload)
-        entry = Entry(index, 1, int(kind), self.timestamp, payload, head)
-        _insert_epoch(self.replica, self.epoch_starts, index)
-        self.replica.apply([entry])
-        assert self.replica.ledger.applied == index
-        return entry
-
-    def submit(
-        self, author: int, command: Command, *, client_session: bytes | None = None
-    ) -> tuple[Envelope, int]:
-        """Sign and apply a command in a new client session. Return (envelope, outcome code)."""
-        principal = rules.get_principal(self.replica.db, author)
-        key = (
-            KEYS.get(principal.public, signing_key_for("nobody"))
-            if principal and principal.public
-            else signing_key_for("no")
-        )
-        session_id = client_session or seed(f"session {self.replica.ledger.applied}")[:16]
-        envelope = _sign(self.cluster_id, key, author, session_id, command)
-        return envelope, self.put(encode_payload(envelope.raw))
-
-    def put(self, payload: bytes) -> int:
-        """Apply a command payload and return its outcome code."""
-        outcome = self.replica.ledger.outcome_at(self.add(EntryType.COMMAND, payload).index)
-        assert outcome is not None
-        return outcome[0]
-
-    def replay(self, entries: list[Entry] | None = None) -> LedgerReplica:
-        """Apply the current log, or `entries`, to a new replica."""
-        other = LedgerReplica()
-        other.log = {entry.index: entry for entry in entries or self.replica.log.values()}
-        for entry in list(other.log.values()):
-            _insert_epoch(other, self.epoch_starts, entry.index)
-            other.apply([entry])
-        return other
-
-
-def _insert_epoch(replica: LedgerReplica | LogStorage, epoch_starts: dict[int, int], index: int) -> None:
-    if index in epoch_starts:
-        replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, ?, 1, 2)", (index, epoch_starts[index]))
-
-
-def _sign(school: bytes, key: SigningKey, author: int, client_session: bytes, command: Command) -> Envelope:
-    return Envelope(author, client_session, 0, command.KIND, command.body()).sign(school, key)
-
-
-def _are_identical(replica: LedgerReplica, other: LedgerReplica) -> bool:
-    heads = (replica.ledger.applied, replica.ledger.head, replica.ledger.digest)
-    return (
-        heads == (other.ledger.applied, other.ledger.head, other.ledger.digest)
-        and replica.dump() == other.dump()
-    )
 
 
 @pytest.mark.parametrize(
@@ -135,7 +58,7 @@ def test_replay_after_purge_matches_the_original(scenario: Scenario, kind: type[
     assert ErasedPayload.parse(erased) is not None
     replayed = builder.replay()
     assert replayed.ledger.first_unverified_erasure() is None
-    assert _are_identical(builder.replica, replayed)
+    assert are_identical(builder.replica, replayed)
 
 
 def test_replay_matches_after_purging_a_whole_week() -> None:
@@ -147,7 +70,7 @@ def test_replay_matches_after_purging_a_whole_week() -> None:
         builder.submit(ADMIN, Purge(tuple(entries[start : start + 16]), "The year is over"))
     log = b"".join(entry.payload for entry in builder.replica.log.values())
     assert not any(body in log for body in bodies)
-    assert _are_identical(builder.replica, builder.replay())
+    assert are_identical(builder.replica, builder.replay())
 
 
 def _body(replica: LedgerReplica, index: int) -> bytes:
@@ -166,13 +89,13 @@ def test_rejected_and_duplicate_commands_are_erased(scenario: Scenario) -> None:
     ann, zoe, client_session = signing_key_for("ann"), signing_key_for("zoe"), seed("client_session")[:16]
     work = scenario.classroom.world.make_submission(class_.assignment)
     wrong = [
-        _sign(school, zoe, class_.outsider, client_session, work),
-        _sign(school, zoe, class_.ann, client_session, work),
+        sign_command(school, zoe, class_.outsider, client_session, work),
+        sign_command(school, zoe, class_.ann, client_session, work),
         Envelope(class_.ann, client_session, 3, 100, work.body()).sign(school, ann),
     ]
     comment = bank_comment(class_.course, None, fake_encrypted_item())
-    right = _sign(school, signing_key_for("tess"), class_.instructor, client_session, comment)
-    other = _sign(
+    right = sign_command(school, signing_key_for("tess"), class_.instructor, client_session, comment)
+    other = sign_command(
         school,
         signing_key_for("tess"),
         class_.instructor,
@@ -196,7 +119,7 @@ def test_rejected_and_duplicate_commands_are_erased(scenario: Scenario) -> None:
         assert ErasedPayload.parse(builder.replica.log[index].payload), (
             "erasing a duplicate erases the original"
         )
-    assert _are_identical(builder.replica, builder.replay())
+    assert are_identical(builder.replica, builder.replay())
 
 
 def test_erased_entry_blocks_until_its_purge_arrives(scenario: Scenario) -> None:
@@ -259,7 +182,7 @@ def test_invalid_tombstone_halts_the_ledger(scenario: Scenario, tombstone: Tombs
     replica = LedgerReplica()
     replica.log = dict(log)
     for entry in log.values():
-        _insert_epoch(replica, builder.epoch_starts, entry.index)
+        insert_epoch(replica, builder.epoch_starts, entry.index)
         replica.apply([entry])
         if replica.ledger.halt_reason:
             break
@@ -290,7 +213,7 @@ def test_rolled_back_purge_is_applied_again(scenario: Scenario, tmp_path: Path) 
     storage.commit()
     ledger = Ledger(storage.db, storage)
     for entry in log:
-        _insert_epoch(storage, builder.epoch_starts, entry.index)
+        insert_epoch(storage, builder.epoch_starts, entry.index)
         ledger.apply([entry])
     storage.commit()
     for end in (storage.rollback, storage.commit):
@@ -305,24 +228,6 @@ def test_rolled_back_purge_is_applied_again(scenario: Scenario, tmp_path: Path) 
     storage.close()
     raw = b"".join(path.read_bytes() for path in tmp_path.iterdir() if path.is_file())
     assert envelope.signature not in raw
-
-
-class FakeHost:
-    """The part of the consensus host that `ContentFetcher` uses."""
-
-    raft = SimpleNamespace(commit_index=0)
-    leader = None
-    voters = (1, 3, 4, 5)
-    timeouts = DEFAULT_TIMEOUTS
-
-    def __init__(self, replica: LedgerReplica, transport: object, machine: int = 1) -> None:
-        self.ledger, self.storage = replica.ledger, replica
-        self.transport = transport
-        self.machine = machine
-        self.alarms = AlarmRegistry()
-
-    def run_guarded(self, work: Callable[[], object]) -> None:
-        work()
 
 
 def test_unverified_erasure_raises_alarm_once_caught_up(scenario: Scenario) -> None:
@@ -352,13 +257,6 @@ def test_unverified_erasure_raises_alarm_once_caught_up(scenario: Scenario) -> N
     for _ in range(2 * GRACE_TICKS):
         monitor.tick()
     assert not host.alarms
-
-
-def make_monitor(host: FakeHost, reports: Mapping[int, PeerReport]) -> ContentFetcher:
-    """Create a `ContentFetcher` that sees these peer reports."""
-    fake_host: Any = host
-    gossip: Any = SimpleNamespace(reports=reports)
-    return ContentFetcher(fake_host, gossip)
 
 
 def _report(machine: int, applied: int) -> PeerReport:

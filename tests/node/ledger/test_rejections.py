@@ -49,9 +49,9 @@ from lms_desktop.school.submissions.submissions import (
     list_student_submissions,
 )
 from lms_desktop.trust.envelope import Envelope, encode_payload, is_erased
-from tests.node.ledger.test_purge import SignedLog, _are_identical
+from tests.node.ledger.signed_log import SignedLog, are_identical
 from tests.node.log_builder import LedgerReplica
-from tests.school.test_authorisation import Scenario, scenario
+from tests.school.sample_commands import Scenario, scenario
 from tests.school.world import (
     ADMIN,
     DAY,
@@ -129,7 +129,7 @@ class Room:
     def assert_replays(self) -> None:
         replayed = self.log.replay()
         assert replayed.ledger.first_unverified_erasure() is None
-        assert _are_identical(self.log.replica, replayed)
+        assert are_identical(self.log.replica, replayed)
 
 
 def record_id(envelope: Envelope) -> int:

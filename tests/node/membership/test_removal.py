@@ -25,7 +25,7 @@ from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.people.people import PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope
 from tests.node.log_builder import LedgerReplica, LogBuilder
-from tests.node.outbox.test_epoch_migration import PENDING, fill_outbox
+from tests.node.outbox.items import PENDING, fill_outbox
 
 
 @pytest.fixture

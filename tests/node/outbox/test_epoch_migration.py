@@ -1,7 +1,6 @@
 """Which outbox items are carried into a new epoch."""
 
 import asyncio
-from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,6 @@ from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.outbox import epoch_migration
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.outbox.outbox import Outbox
-from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.recovery import archive
 from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, run_pending_recovery
 from lms_desktop.node.storage.log_storage import LogStorage
@@ -31,31 +29,16 @@ from lms_desktop.school.people.people import PersonSetActive, PersonSetRole, Rol
 from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import CurveKeys
+from tests.node.epochs import INCARNATION, MACHINE, recovery_command
 from tests.node.log_builder import Author, LedgerReplica, LogBuilder
-from tests.node.recovery.test_disaster_recovery import INCARNATION, MACHINE, recovery_command
+from tests.node.outbox.items import DURABLE, PENDING, REJECTED, StateAndCode, fill_outbox
 
-PENDING, DURABLE, REJECTED = (ItemState.SAVED, None), (ItemState.DURABLE, 0), (ItemState.REJECTED, 7)
 STALE = (ItemState.REJECTED, Outcome.STALE_EPOCH)
-StateAndCode = tuple[ItemState, int | None]
 
 
 def empty_ledger(_key: CommandKey) -> bool:
     """A `has_outcome` callback for a ledger that is not downloaded yet."""
     return False
-
-
-async def fill_outbox(
-    folder: Path, school: LogBuilder, items: Sequence[tuple[Author, int, Command, StateAndCode]]
-) -> None:
-    outbox = Outbox.open(folder)
-    for author, seq, command, (state, code) in items:
-        envelope = school.sign(author, command, seq=seq)
-        item = Item(envelope, None, "it", 5, state=state, code=code)
-        if code is not None:
-            item.index = item.timestamp = item.finished_ms = 9
-        await outbox.save(item, lambda: True)
-        await outbox.save_receipt(item.key, b"of before", durable=True)
-    await outbox.close()
 
 
 async def read_states(folder: Path) -> dict[tuple[bytes, int], StateAndCode]:

@@ -15,26 +15,8 @@ import pytest
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.outbox import outbox as outbox_module
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
-from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.wire import encode
-
-CLUSTER = bytes(32)
-KEY = SigningKey(bytes(range(32)))
-CLIENT_SESSION = bytes(16)
-
-
-def item(
-    seq: int, *, size: int = 10, client_session: bytes = CLIENT_SESSION, kind: int = 1, author: int = 5
-) -> Item:
-    envelope = Envelope(author, client_session, seq, kind, encode((bytes(size),))).sign(CLUSTER, KEY)
-    return Item(envelope, None, f"item {seq}", 1_000 + seq)
-
-
-def always_valid() -> bool:
-    return True
+from tests.node.outbox.items import always_valid, item
 
 
 def run(scenario: Coroutine[Any, Any, None]) -> None:
@@ -69,7 +51,7 @@ def test_acknowledged_saves_survive_a_kill(tmp_path: Path) -> None:
     script = (
         "import asyncio, os, sys, pathlib\n"
         "from lms_desktop.node.outbox.outbox import Outbox\n"
-        "from tests.node.outbox.test_outbox import item, always_valid\n"
+        "from tests.node.outbox.items import item, always_valid\n"
         "async def main():\n"
         "    outbox = Outbox.open(pathlib.Path(sys.argv[1]))\n"
         "    for seq in range(3):\n"

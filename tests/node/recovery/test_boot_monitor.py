@@ -18,13 +18,9 @@ from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery.boot_monitor import BootMonitor
 from lms_desktop.protocol.peers import KnownBoot
-from lms_desktop.trust.primitives import CurveKeys, SigningKey
+from tests.node.recovery.boots import BOOT, IDENTITY, LATER_NONCE, ME
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
-
-ME, BOOT = 1, 7
-LATER_NONCE = bytes([9]) * 16
-IDENTITY = MachineIdentity(SigningKey(bytes(32)), CurveKeys(bytes(32)), bytes(16), BOOT, bytes(16), ())
 
 
 class FakeVoters:

@@ -35,37 +35,20 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, HardState, Server
 from lms_desktop.protocol.local import GetRecoveryPreview, RecoverSchool
 from lms_desktop.protocol.peers import NotifyNewEpoch, Peer
-from lms_desktop.school.machines.lifecycle import (
-    RecoveryEntryError,
-    SchoolRecovery,
-    parse_recovery_entry,
-    recovery_message,
-)
-from lms_desktop.school.machines.machines import MachineRegistration
+from lms_desktop.school.machines.lifecycle import RecoveryEntryError, SchoolRecovery, parse_recovery_entry
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonAdd, PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head, envelope_hash
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
-from tests.node.consensus.test_validation import FakeRegistry
+from tests.node.epochs import INCARNATION, MACHINE, make_notifier, recovery_command
+from tests.node.fake_registry import FakeRegistry
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.support.polling import eventually
-
-MACHINE = SigningKey(bytes([5]) * 32)
-INCARNATION = bytes([6]) * 16
 
 
 @pytest.fixture
 def replica() -> LedgerReplica:
     return LedgerReplica()
-
-
-def recovery_command(
-    school: LogBuilder, *, author: int = 1, epoch: int = 2, machine: int = 3
-) -> SchoolRecovery:
-    curve = CurveKeys(bytes([4]) * 32).public
-    facts = MachineRegistration(MACHINE.public, curve, "New", "10.0.0.9", 1, 2, INCARNATION, bytes(32))
-    proof = MACHINE.sign(recovery_message(school.genesis.cluster_id, author, epoch, facts))
-    return SchoolRecovery(epoch, machine, facts, proof)
 
 
 def entry_of(school: LogBuilder, type_: EntryType, envelope: Envelope) -> Entry:
@@ -167,21 +150,6 @@ def test_epoch_notice_needs_an_active_administrators_signature(replica: LedgerRe
     assert Alarm.RESTORED_ELSEWHERE in alarms
     notify(school.sign(school.admin, recovery_command(school, epoch=2, machine=8)))
     assert Alarm.EPOCH_CONFLICT in alarms, "competing recoveries are detected"
-
-
-def make_notifier(
-    school: ClusterInfo,
-    replica: LedgerReplica,
-    alarms: AlarmRegistry,
-    lifecycle: Lifecycle,
-    folder: Path = Path(),
-) -> EpochNotifier:
-    """Create an `EpochNotifier` that only receives."""
-    transport = SimpleNamespace(on_request=lambda request_type, handler: None)
-    host: Any = SimpleNamespace(ledger=replica.ledger, alarms=alarms, transport=transport)
-    me: Any = SimpleNamespace(folder=folder, cluster=school)
-    sender: Any = None
-    return EpochNotifier(me, host, sender, lifecycle)
 
 
 def first_epoch(school: LogBuilder) -> ClusterInfo:

@@ -15,7 +15,7 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery import rollback_check
 from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
-from tests.node.recovery.test_boot_monitor import BOOT, IDENTITY, LATER_NONCE, ME
+from tests.node.recovery.boots import BOOT, IDENTITY, LATER_NONCE, ME
 from tests.support.polling import eventually
 
 SECOND, THIRD, WORKSTATION = 2, 3, 4

@@ -1,10 +1,9 @@
 """Segment downloads are verified, tolerate bad peers and resume after an interruption."""
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from random import Random
 from typing import Any
 
 import pytest
@@ -13,7 +12,7 @@ from msgspec.structs import replace
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.replication import segment_download
-from lms_desktop.node.replication.segment_download import SegmentFetcher, SegmentServer
+from lms_desktop.node.replication.segment_download import SegmentServer
 from lms_desktop.node.storage.compaction import compact
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import peer_selector
@@ -26,6 +25,7 @@ from lms_desktop.trust.envelope import erase_payload
 from lms_desktop.wire import encode
 from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.node.log_builder import LogBuilder
+from tests.node.segment_downloader import ENTRIES, TARGET, Downloader
 from tests.node.storage.helpers import (
     SIZE,
     configuration,
@@ -39,38 +39,6 @@ from tests.node.storage.helpers import (
 )
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
-
-ENTRIES = make_entries(4 * SIZE)
-TARGET = Position(
-    3 * SIZE, ENTRIES[3 * SIZE - 1].term, ENTRIES[3 * SIZE - 1].head, ENTRIES[3 * SIZE - 1].timestamp
-)
-
-
-class Downloader:
-    """A fetcher that installs each segment and records its end position."""
-
-    def __init__(self, endpoint: Endpoint, storage: LogStorage, sources: Sequence[int]) -> None:
-        self.storage = storage
-        self.installed: list[Position] = []
-        self.failures: list[Exception] = []
-        self.fetcher = SegmentFetcher(
-            storage,
-            endpoint.transport,
-            lambda: sources,
-            configuration_of,
-            self.install,
-            self.failures.append,
-            Random(1),
-        )
-
-    def install(self, position: Position) -> None:
-        self.storage.install(position)
-        self.storage.commit()
-        self.installed.append(position)
-
-    async def download_all(self) -> None:
-        self.fetcher.fetch_to(TARGET)
-        await eventually(lambda: self.failures or (self.installed and self.installed[-1] == TARGET))
 
 
 @asynccontextmanager

@@ -22,7 +22,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType, Position
 from lms_desktop.protocol.peers import GetSegmentPayloads
 from lms_desktop.trust.envelope import ZERO_HASH, entry_head
 from tests.node.endpoints import connected_endpoints
-from tests.node.replication.test_segment_download import Downloader
+from tests.node.segment_downloader import Downloader
 from tests.node.storage.helpers import configuration_of, open_storage, run_steps, storage_with
 from tests.support.async_tests import async_test
 

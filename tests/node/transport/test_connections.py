@@ -14,7 +14,7 @@ from lms_desktop.node.transport.connections import IncomingConnections
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetFreeSpace
 from tests.node.endpoints import connected_endpoints
-from tests.node.transport.test_peer_transport import Inbox, send_until_delivered
+from tests.node.transport.inbox import Inbox, send_until_delivered
 from tests.support.polling import eventually
 
 

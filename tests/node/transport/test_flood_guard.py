@@ -23,7 +23,7 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetEntryPayload
 from tests.node.endpoints import Endpoint, connected_endpoints
-from tests.node.transport.test_local_server import Echo, RawClient, echo
+from tests.node.local_rpc import Echo, RawClient, echo
 from tests.support.polling import eventually
 
 HEADROOM_BYTES = 48 << 20

@@ -4,22 +4,16 @@ import asyncio
 import json
 import os
 import sys
-from collections.abc import AsyncIterator, Callable, Coroutine
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Coroutine
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import msgpack
 import pytest
-import zmq
-import zmq.asyncio
 
-from lms_desktop.client.node_client import SOCKET_OPTIONS
 from lms_desktop.node.errors import DiskFullError, RequestRejectedError
 from lms_desktop.node.transport import local_server
-from lms_desktop.node.transport.authenticator import Authenticator
-from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.local import (
     MAX_REPLIES_PER_FRAME,
     MAX_REPLY_BYTES,
@@ -33,19 +27,10 @@ from lms_desktop.protocol.local import (
     UnsupportedVersion,
     decode_frame,
 )
-from lms_desktop.protocol.rpc import (
-    MAX_MESSAGE_BYTES,
-    ErrorInfo,
-    Reply,
-    Request,
-    ResponseT,
-    decode_response,
-    encode_call,
-    encode_reply,
-)
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request, encode_call, encode_reply
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import decode, encode
-from tests.node.endpoints import now_ms
+from tests.node.local_rpc import Echo, RawClient, echo, serving
 from tests.support.polling import eventually
 
 
@@ -55,76 +40,6 @@ def run(scenario: Coroutine[Any, Any, None]) -> None:
             await scenario
 
     asyncio.run(with_timeout())
-
-
-class RawClient:
-    """A frame-level client of the local server."""
-
-    def __init__(self, folder: Path) -> None:
-        link_info = json.loads((folder / "link.json").read_bytes())
-        self._unread: list[Reply] = []
-        self._context = zmq.asyncio.Context()
-        self.socket = self._context.socket(zmq.DEALER)
-        self.socket.linger = 0
-        self.socket.rcvhwm = 10
-        self.socket.maxmsgsize = dict(SOCKET_OPTIONS)[zmq.MAXMSGSIZE]
-        self.socket.curve_publickey, self.socket.curve_secretkey = zmq.curve_keypair()
-        self.socket.curve_serverkey = bytes.fromhex(link_info["public"])
-        self.socket.connect(f"tcp://127.0.0.1:{link_info['port']}")
-
-    async def send(self, number: int, request: Request[Any]) -> None:
-        await self.socket.send(VERSION + encode_call(number, request))
-
-    async def receive(self) -> Reply:
-        if not self._unread:
-            self._unread += decode_frame(await self.socket.recv())
-        return self._unread.pop(0)
-
-    async def receive_event(self) -> Event:
-        """Receive the next reply and assert that it is an event."""
-        reply = await self.receive()
-        assert reply.number == 0
-        event: Event = decode(Event, bytes(reply.response), limit=1 << 22)
-        return event
-
-    async def request(self, request: Request[ResponseT]) -> ResponseT:
-        await self.send(7, request)
-        reply = await self.receive()
-        assert (reply.number, reply.error) == (7, None)
-        return decode_response(request, reply.response)
-
-    async def expect_error(self, request: Request[Any]) -> ErrorInfo:
-        await self.send(7, request)
-        reply = await self.receive()
-        assert reply.number == 7
-        assert reply.error is not None
-        return reply.error
-
-    def close(self) -> None:
-        self._context.destroy(linger=0)
-
-
-@asynccontextmanager
-async def serving(folder: Path) -> AsyncIterator[tuple[LocalServer, RawClient]]:
-    context = zmq.Context[zmq.Socket[bytes]]()
-    loop = asyncio.get_running_loop()
-    authenticator = Authenticator(context, loop, now_ms)
-    server = LocalServer(context, loop, CurveKeys.generate(), folder)
-    server.write_link_file()
-    app = RawClient(folder)
-    try:
-        yield server, app
-    finally:
-        app.close()
-        await server.close()
-        authenticator.close()
-        context.destroy(linger=0)
-
-
-class Echo(Request[str]):
-    """Returns its text."""
-
-    text: str
 
 
 class Slow(Request[str]):
@@ -139,10 +54,6 @@ class Fail(Request[None]):
 
 class Oversized(Request[bytes]):
     """Returns more than fits in a frame."""
-
-
-def echo(request: Echo) -> str:
-    return request.text
 
 
 def test_sync_and_async_handlers_respond(tmp_path: Path) -> None:

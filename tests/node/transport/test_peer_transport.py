@@ -28,6 +28,7 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import encode
 from tests.node.endpoints import TEST_CLUSTER_ID, Endpoint, connect_all, connected_endpoints
+from tests.node.transport.inbox import Inbox, send_until_delivered
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -38,32 +39,6 @@ class Double(Request[int]):
 
 def run(main: Coroutine[None, None, None]) -> None:
     asyncio.run(main)
-
-
-class Inbox:
-    """Records the numbers that an endpoint receives, each carried as the term of a `TimeoutNow`."""
-
-    def __init__(self, endpoint: Endpoint) -> None:
-        self.messages: list[tuple[Sender, int]] = []
-        endpoint.transport.on_message(
-            TimeoutNow, lambda sender, message: self.messages.append((sender, message.term))
-        )
-
-    @property
-    def values(self) -> list[int]:
-        return [number for _, number in self.messages]
-
-
-async def send_until_delivered(sender: Endpoint, to: Endpoint, inbox: Inbox, value: int) -> None:
-    """Resend until the value arrives, because messages can be lost while connecting."""
-
-    def arrived() -> bool:
-        if value in inbox.values:
-            return True
-        sender.transport.send(to.number, TimeoutNow(value))
-        return False
-
-    await eventually(arrived)
 
 
 def raw_connection(to: Endpoint, keys: CurveKeys, *, files: bool = False) -> zmq.Socket[bytes]:

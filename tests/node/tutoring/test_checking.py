@@ -21,7 +21,7 @@ from lms_desktop.school.quizzes.quizzes import AttemptStart, SittingEnd
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorHelpLevel, TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer
 from lms_desktop.wire import required_version
-from tests.node.tutoring.test_dispatcher import Harness
+from tests.node.tutoring.dispatcher_harness import Harness
 from tests.school.conftest import classroom
 from tests.school.world import START, ZONE, Classroom, fake_encrypted_item, seed
 

@@ -12,7 +12,7 @@ from lms_desktop.node.tutoring.safety import MAX_CHECKS_PER_MACHINE
 from tests.node.tutoring.cluster import ON_TOPIC, run, tutor_cluster
 from tests.support.disk_scan import find_secrets
 from tests.support.polling import eventually
-from tests.tutor.relevance.test_safety import INDIRECT
+from tests.support.safety_messages import INDIRECT
 
 HOST, WORKSTATION = 4, 6
 

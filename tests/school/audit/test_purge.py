@@ -2,14 +2,12 @@
 
 import re
 import typing
-from collections.abc import Collection
 
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import limits, rules
 from lms_desktop.school.audit.audit import Purge, last_erasure_time
-from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.courses.announcements import AnnouncementWithdraw
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.grading.rewrap import StudentRewrap
@@ -23,18 +21,16 @@ from lms_desktop.school.schema import ERASED_TEXT, Command, _fields, without_con
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.wire import Record, decode, encode
 from tests.school.first_week import FirstWeek
-from tests.school.test_authorisation import ALLOWED, Scenario, scenario
+from tests.school.sample_commands import ALLOWED, Scenario, scenario
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import (
     ADMIN,
     COMMANDS,
     Classroom,
-    World,
-    apply,
     bank_comment,
     fake_encrypted_item,
     make_override,
     unwrap_annotated,
-    write_audit_row,
 )
 
 __all__ = ["scenario"]
@@ -80,34 +76,6 @@ STRUCTURAL_FIELDS = {
     ("TopicPostEdit", "permit"),
 }
 """Text and bytes fields that are not erasable, because they are keys or the rules depend on them."""
-
-
-def replay_with_tombstones(world: World, erased: Collection[int]) -> World:
-    """Replay a world's log on an empty database, using tombstones for the `erased` entries."""
-    copy = World(genesis=world.genesis)
-    for applied in world.log:
-        if applied.context.index in _epoch_starts(world) and applied.context.index not in _epoch_starts(copy):
-            copy.index, copy.now = applied.context.index - 1, _epoch_starts(world)[applied.context.index]
-            copy.start_epoch()
-        command, context = applied.command, applied.context
-        if context.index in erased and applied.result.code == Outcome.ACCEPTED:
-            command, context = without_content(command), replace(context, erased=True)
-        if context.index in erased and applied.result.code != Outcome.ACCEPTED:
-            result = write_audit_row(
-                copy.db, rules.rejection_result(context, command.KIND, applied.result.code)
-            )
-        else:
-            result = apply(copy.db, command.KIND, command.body(), context)
-        if applied.is_recorded:
-            body = (without_content(command) if context.index in erased else command).body()
-            record_rejection(copy.db, command.KIND, body, context, result)
-        assert replace(result, audit=None) == replace(applied.result, audit=None), command
-    return copy
-
-
-def _epoch_starts(world: World) -> dict[int, int]:
-    """Map the first log index of each later epoch to its timestamp."""
-    return dict(world.db.execute("SELECT position, timestamp FROM school_epochs WHERE epoch > 1"))
 
 
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)

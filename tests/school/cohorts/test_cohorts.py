@@ -13,8 +13,8 @@ from lms_desktop.school.cohorts.cohorts import (
 from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, CourseUnenrol, is_enrolled
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename, PersonSetActive
-from tests.school.audit.test_purge import replay_with_tombstones
 from tests.school.first_week import reset_person_keys
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom
 
 

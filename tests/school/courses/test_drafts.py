@@ -29,15 +29,15 @@ from lms_desktop.school.records import RecordSave
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
-from tests.school.audit.test_purge import replay_with_tombstones
+from tests.school.courses.sample_drafts import ESSAY, NONCE, save_draft
 from tests.school.sample_records import Mark, sample_types
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import (
     ADMIN,
     DAY,
     HOUR,
     MACHINE_A,
     START,
-    ZONE,
     Classroom,
     fake_encrypted_item,
     make_file_set,
@@ -45,17 +45,6 @@ from tests.school.world import (
     make_override,
     seed,
 )
-
-ESSAY = Assignment("Essay 2", "Write.", None, START + 3 * DAY, ZONE, 1_000)
-NONCE = seed("nonce")
-
-
-def save_draft(
-    classroom: Classroom, replaces: int | None = None, schedule: PublishSchedule | None = None
-) -> int:
-    return classroom.world.accept(
-        classroom.instructor, DraftSave(classroom.course, replaces, fake_encrypted_item(), schedule)
-    )
 
 
 def draft_ids(classroom: Classroom) -> list[int]:

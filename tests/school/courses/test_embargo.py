@@ -9,8 +9,8 @@ from lms_desktop.school.courses.embargo import embargo_id, embargo_secret, mask_
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import RecordSave, list_records
-from tests.school.audit.test_purge import replay_with_tombstones
-from tests.school.courses.test_drafts import ESSAY, NONCE, save_draft
+from tests.school.courses.sample_drafts import ESSAY, NONCE, save_draft
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
 
 KEY = seed("item key")

@@ -22,7 +22,7 @@ from lms_desktop.school.paper.scans import LostPage
 from lms_desktop.school.people.erasures import scheduled_erasures
 from lms_desktop.school.records import RecordSave, list_records
 from lms_desktop.school.schema import AttachedBlob
-from tests.school.submissions.test_on_paper import ESSAY, PAPER
+from tests.school.sample_assignments import ESSAY, PAPER
 from tests.school.world import Classroom, fake_encrypted_item, seed
 
 

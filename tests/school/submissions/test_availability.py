@@ -12,77 +12,21 @@ from lms_desktop.school.courses.assignments import (
     AssignmentEdit,
     AssignmentPublish,
 )
-from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
-from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, end_of_minute
+from lms_desktop.school.deadlines import NO_DUE_DATE, end_of_minute
 from lms_desktop.school.home_access.settings import AccessSet, AccessSettings
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import AttemptStart
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
-from lms_desktop.school.submissions.submission_status import (
-    SubmissionStatusRow,
-    get_student_status,
-    list_held_statuses,
-    list_outstanding_assignments,
-)
+from lms_desktop.school.submissions.submission_status import list_held_statuses, list_outstanding_assignments
 from lms_desktop.school.submissions.submissions import (
-    Submission,
     SubmissionAccept,
     SubmissionWithdraw,
     list_submission_versions,
 )
-from tests.school.world import (
-    ADMIN,
-    DAY,
-    HOUR,
-    MACHINE_A,
-    PERMIT_SECRET,
-    START,
-    ZONE,
-    Classroom,
-    fake_encrypted_item,
-    make_override,
-    seed,
-)
-
-OPENS = START + DAY
-DUE = START + 2 * DAY
-CLOSES = START + 3 * DAY
-CLOSED = end_of_minute(CLOSES)
-CONTENT = Assignment("Essay", "", None, DUE, ZONE, 1_000, opens=OPENS, closes=CLOSES)
-
-
-class Dated:
-    """Ann's work on an assignment or quiz that opens and closes."""
-
-    def __init__(
-        self, classroom: Classroom, content: Assignment = CONTENT, quiz: QuizDefinition | None = None
-    ) -> None:
-        self.world = classroom.world
-        self.ann = classroom.ann
-        self.instructor = classroom.instructor
-        self.id = self.world.accept(self.instructor, AssignmentPublish(classroom.course, content, quiz=quiz))
-
-    def go_to(self, time: int) -> None:
-        """Give the next command this timestamp."""
-        self.world.now = time - MINUTE
-
-    def work(self, queued_at: int, replaces: int | None = None) -> Submission:
-        return self.world.make_submission(self.id, replaces, queued_at=queued_at)
-
-    def hold(self, replaces: int | None = None) -> int:
-        self.go_to(max(CLOSED + HOUR, self.world.now + MINUTE))
-        return self.world.accept(self.ann, self.work(DUE, replaces))
-
-    def extend(self, until: int) -> ExtensionPermit:
-        override = self.world.accept(self.instructor, make_override(self.id, self.ann, until))
-        return ExtensionPermit(override, until, PERMIT_SECRET)
-
-    def status(self, until: int | None = None) -> SubmissionStatusRow:
-        accommodations = (Accommodation(self.id, self.ann, until, False),)
-        (status,) = get_student_status(self.world.db, self.id, self.ann, accommodations)
-        return status
+from tests.school.sample_assignments import CLOSED, CLOSES, CONTENT, DUE, OPENS, Dated
+from tests.school.world import ADMIN, DAY, HOUR, MACHINE_A, START, Classroom, fake_encrypted_item, seed
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from lms_desktop.school.submissions.submissions import (
     SubmissionWithdraw,
     list_submission_versions,
 )
-from tests.school.submissions.test_availability import DUE, Dated
+from tests.school.sample_assignments import DUE, Dated
 from tests.school.world import DAY, START, ZONE, Classroom
 
 ESSAY = Assignment("Chapter 3", "", None, DUE, ZONE, 1_000)

@@ -4,12 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.school.courses.assignments import (
-    Assignment,
-    AssignmentEdit,
-    AssignmentPublish,
-    SubmissionType,
-)
+from lms_desktop.school.courses.assignments import AssignmentEdit, AssignmentPublish
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.scripts import Script
@@ -22,11 +17,9 @@ from lms_desktop.school.submissions.submission_status import (
     list_missing_submissions,
 )
 from lms_desktop.school.submissions.submissions import SubmissionAccept
-from tests.school.submissions.test_availability import DUE, Dated
-from tests.school.world import DAY, START, ZONE, Classroom, fake_encrypted_item, seed
+from tests.school.sample_assignments import DUE, ESSAY, PAPER, Dated
+from tests.school.world import DAY, START, Classroom, fake_encrypted_item, seed
 
-ESSAY = Assignment("Test", "", None, DUE, ZONE, 1_000)
-PAPER = replace(ESSAY, submission_type=SubmissionType.PAPER)
 LOCKED = QuizDefinition(QuizSettings(), seed("questions"), 4_136, None)
 
 

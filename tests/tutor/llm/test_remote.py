@@ -5,11 +5,9 @@ import os
 import socket
 import subprocess
 import sys
-import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -24,6 +22,7 @@ from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.support.model_server import DONE, stub_server
 from tests.support.timeouts import WAIT_S
 from tests.tutor.llm.support import ANSWER, SOURCE, generate, make_prompt, run_generator
 from tests.tutor.model_folders import write_scripted_llama
@@ -108,28 +107,6 @@ def test_llama_server_needs_its_api_key(tmp_path: Path, capsys: pytest.CaptureFi
 
 
 HELLO = b'data: {"choices": [{"delta": {"content": "Hello"}}]}\r\n\r\n'
-DONE = b"data: [DONE]\n\n"
-
-
-@contextmanager
-def stub_server(respond: Callable[[bytes], tuple[int, bytes]]) -> Iterator[str]:
-    """Answer each POST with the status and body that `respond` returns for it. Yields the URL."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            status, body = respond(self.rfile.read(int(self.headers["Content-Length"])))
-            self.send_response(status)
-            self.send_header("Location", "http://127.0.0.1:9/")
-            self.end_headers()
-            with suppress(ConnectionError):
-                self.wfile.write(body)
-
-    with HTTPServer(("127.0.0.1", 0), Handler) as stub:
-        threading.Thread(target=stub.serve_forever, args=(0.01,), daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{stub.server_port}"
-        finally:
-            stub.shutdown()
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,8 @@ import pytest
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.tutor.relevance.safety import SEGMENT_WORDS, SafetyClassifier, split_segments
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.support.safety_messages import INDIRECT
 
-INDIRECT = "it feels like the people around me would be relieved if i was not alive"
-"""In neither the phrase list nor the training data."""
 QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "why not\n", "and why " * 200)
 
 

@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 from msgspec import structs
-from PySide6.QtCore import QPointF, Qt
-from PySide6.QtTest import QTest
+from PySide6.QtCore import QPointF
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.audit import erasure
@@ -26,14 +25,16 @@ from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.records import RecordAddress
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
-from tests.documents.test_annotated_export import page_texts, png
 from tests.e2e.lab import submit_file
+from tests.support.images import blank_page_png
+from tests.support.pdf_text import page_texts
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
-from tests.views.grading.test_grading_page import GradingScenario
-from tests.views.grading.test_grading_page import grader as grader
-from tests.views.grading.test_grading_page import scenario as scenario
-from tests.views.grading.test_grading_page import school as school
+from tests.views.annotating import comment, drag
+from tests.views.grading_page import GradingScenario
+from tests.views.grading_page import grader as grader
+from tests.views.grading_page import scenario as scenario
+from tests.views.grading_page import school as school
 from tests.views.school import INTERVALS
 
 
@@ -46,21 +47,6 @@ def resubmit(grader: Actor, scenario: GradingScenario, path: Path) -> None:
     grader.run(submit_file(scenario.classroom.students[0], scenario.classroom.assignment, path))
     grader.wait_until(lambda: grader.page.file.path == (path.name,))
     grader.settle()
-
-
-def drag(actor: Actor, *points: tuple[float, float]) -> None:
-    """Drag through positions on the first page, in points. A single position is a click."""
-    canvas = actor.page.reader.view
-    pixels = [canvas.page_transform(0).map(QPointF(*point)).toPoint() for point in points]
-    QTest.mousePress(canvas.viewport(), Qt.MouseButton.LeftButton, pos=pixels[0])
-    for pixel in pixels[1:]:
-        QTest.mouseMove(canvas.viewport(), pixel)
-    QTest.mouseRelease(canvas.viewport(), Qt.MouseButton.LeftButton, pos=pixels[-1])
-
-
-def comment(actor: Actor, text: str) -> None:
-    actor.type("annotation.text", text)
-    actor.press_keys("Esc")
 
 
 def texts(annotations) -> list[str]:
@@ -143,7 +129,7 @@ def test_undo_and_redo_cover_typing_and_deletion(grader) -> None:
 def test_annotations_stay_with_their_version_and_rotate_with_the_page(grader, scenario, tmp_path) -> None:
     grader.press_keys("Shift+N")
     grader.type("annotation.text", "Still typing")
-    (tmp_path / "photo.png").write_bytes(png())
+    (tmp_path / "photo.png").write_bytes(blank_page_png())
     grader.run(
         submit_file(scenario.classroom.students[0], scenario.classroom.assignment, tmp_path / "photo.png")
     )

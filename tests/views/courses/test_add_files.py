@@ -13,7 +13,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, edit_item, outline
-from tests.views.courses.test_materials import drop, mime_data_for, omar
+from tests.views.courses.materials import drop, mime_data_for, omar
 
 __all__ = ["omar"]
 

@@ -30,15 +30,15 @@ from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item
 from tests.views.coursework.pages import manage, open_coursework, switch_to
-from tests.views.grading.test_grading_page import (
+from tests.views.grading_page import (
     GradingScenario,
     committed_rows,
     grader,
     intervals,
+    release,
     scenario,
     school,
 )
-from tests.views.grading.test_rubrics import release
 
 __all__ = ["grader", "intervals", "scenario", "school"]
 

@@ -2,7 +2,6 @@
 
 import csv
 from pathlib import Path
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -19,7 +18,6 @@ from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.resources import resource
-from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.coursework.tabs import Tab
@@ -28,41 +26,15 @@ from tests.views.accessibility import find_accessibility_problems, find_label_pr
 from tests.views.actor import Actor
 from tests.views.course_page import course_details, open_tab, trigger_menu_item
 from tests.views.coursework.pages import open_coursework, open_new, save_and_return, switch_to
+from tests.views.forms import wait_for_loaded_dialog
+from tests.views.sample_courses import DAY_MS, new_course
 
 MATERIAL = resource("courses", "reefs.pdf")
-DAY_MS = 24 * 60 * 60 * 1000
 
 
 @pytest.fixture
 def omar(open_app) -> Actor:
     return open_app("C").sign_in("omar")
-
-
-def new_course(actor: Actor, title: str) -> int:
-    """Create a course with one assignment and three students, open its page and return its id."""
-    session = actor.window.session
-    course_id = actor.run(courses_api.create_course(session, Course(title, "T-1", ""))).record_id
-    available = actor.run(courses_api.list_students(session, course=course_id))
-    students = tuple(entry.person for entry in available if entry.username in ("mia", "yusuf", "zofia"))
-    actor.run(courses_api.enrol(session, course=course_id, students=students))
-    now = actor.run(session.now_ms())
-    actor.run(
-        courses_api.add_assignment(
-            session,
-            course=course_id,
-            content=Assignment("Essay & notes", "", None, now + 7 * DAY_MS, session.zone, 1000),
-        )
-    )
-    actor.window.shell.navigate(Route("course", course_id, title))
-    actor.settle()
-    return course_id
-
-
-def wait_for_loaded_dialog(actor: Actor, name: str) -> Any:
-    """Return the named dialog once its tasks have finished."""
-    dialog: Any = actor.dialog(name)
-    actor.wait_until(lambda: not dialog.tasks.running)
-    return dialog
 
 
 def test_setup_checklist_guides_new_course(omar: Actor) -> None:

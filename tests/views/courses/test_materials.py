@@ -5,47 +5,21 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QMimeData, QPointF, Qt, QUrl
-from PySide6.QtGui import QDesktopServices, QDropEvent
+from PySide6.QtCore import QPointF, QUrl
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts, sources
 from lms_desktop.client.tutor import tutor
-from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.screen.page import Route
 from tests.documents import office_files
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, outline
+from tests.views.courses.materials import drop, mime_data_for, omar
 
-
-@pytest.fixture
-def omar(open_app) -> Actor:
-    actor = open_app("A").sign_in("omar")
-    course = Course("Scratch", "SCR", "")
-    course_id = actor.run(courses_api.create_course(actor.window.session, course)).record_id
-    mia = next(
-        student.person
-        for student in actor.run(courses_api.list_students(actor.window.session, course=course_id))
-        if student.username == "mia"
-    )
-    actor.run(courses_api.enrol(actor.window.session, course=course_id, students=(mia,)))
-    actor.window.shell.navigate(Route("course", course_id))
-    actor.settle()
-    return actor
-
-
-def drop(onto: QWidget, data: QMimeData, position: QPointF) -> None:
-    """Send a drop event to a widget."""
-    buttons, keys = Qt.MouseButton.LeftButton, Qt.KeyboardModifier.NoModifier
-    onto.dropEvent(QDropEvent(position, Qt.DropAction.CopyAction, data, buttons, keys))
-
-
-def mime_data_for(*paths: Path) -> QMimeData:
-    data = QMimeData()
-    data.setUrls([QUrl.fromLocalFile(str(path)) for path in paths])
-    return data
+__all__ = ["omar"]
 
 
 def test_dropped_files_become_materials_that_students_can_open(omar: Actor, tmp_path: Path, open_app) -> None:

@@ -20,7 +20,10 @@ from tests.support.oatutor import small_collection
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import trigger_menu_item
-from tests.views.quizzes.test_numeric_answers import old_school, open_bank  # noqa: F401
+from tests.views.question_bank import (
+    old_school,  # noqa: F401
+    open_bank,
+)
 
 
 @pytest.fixture

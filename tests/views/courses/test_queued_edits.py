@@ -11,7 +11,7 @@ from tests.support.polling import eventually
 from tests.views.actor import Actor
 from tests.views.course_page import edit_item, open_tab, trigger_menu_item
 from tests.views.coursework.pages import open_coursework
-from tests.views.plan.test_plan import omar, visit
+from tests.views.plan_page import omar, visit
 
 __all__ = ["omar"]
 

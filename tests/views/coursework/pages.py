@@ -2,6 +2,9 @@
 
 from typing import Any
 
+import pytest
+
+from lms_desktop.client.courses import course
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
@@ -49,3 +52,12 @@ def choose_submission_type(actor: Actor, text: str) -> None:
     field = actor.find("coursework.submission_type")
     field.setCurrentText(text)
     field.activated.emit(field.currentIndex())
+
+
+@pytest.fixture
+def omar(open_app) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+def first_course(actor: Actor) -> int:
+    return actor.run(course.list_courses(actor.window.session))[0].course

@@ -20,8 +20,7 @@ from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import manage, open_coursework
-from tests.views.coursework.test_page import first_course, omar
+from tests.views.coursework.pages import first_course, manage, omar, open_coursework
 
 __all__ = ["omar"]
 ITEM = 7

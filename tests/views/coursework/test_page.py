@@ -4,7 +4,6 @@ import asyncio
 from pathlib import Path
 from unittest.mock import patch
 
-import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint
 from PySide6.QtGui import QAction
@@ -44,21 +43,16 @@ from tests.views.actor import Actor
 from tests.views.course_page import trigger_menu_item
 from tests.views.coursework.pages import (
     choose_submission_type,
+    first_course,
     manage,
+    omar,
     open_coursework,
     open_new,
     switch_to,
     tab_titles,
 )
 
-
-@pytest.fixture
-def omar(open_app) -> Actor:
-    return open_app("A").sign_in("omar")
-
-
-def first_course(actor: Actor) -> int:
-    return actor.run(course.list_courses(actor.window.session))[0].course
+__all__ = ["omar"]
 
 
 def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar: Actor) -> None:

@@ -12,14 +12,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, open_coursework, open_new, switch_to
-
-
-def shown(actor: Actor, route: Route) -> str:
-    actor.window.shell.navigate(route)
-    actor.settle()
-    return actor.visible_text(actor.page).casefold()
+from tests.views.navigation import shown
 
 
 def test_reading_is_ungraded_listed_until_its_date_and_never_missing(open_app) -> None:

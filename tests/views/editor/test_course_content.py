@@ -30,7 +30,7 @@ from tests.support.images import png
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.course_page import open_new_page
-from tests.views.screen.test_unsaved_work import open_form
+from tests.views.forms import open_form
 
 
 @pytest.fixture

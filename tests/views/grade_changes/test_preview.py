@@ -25,10 +25,9 @@ from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import manage, open_coursework, save_and_return, switch_to
-from tests.views.gradebook import test_gradebook
-from tests.views.gradebook.test_gradebook import enter, mia, select
+from tests.views.gradebook_page import enter, mia, omar, select
 
-omar = test_gradebook.omar
+__all__ = ["omar"]
 
 
 def graded(actor: Actor) -> GradeItem:

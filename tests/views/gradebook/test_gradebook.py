@@ -10,10 +10,8 @@ from PySide6.QtGui import QFontMetrics, QGuiApplication
 from PySide6.QtTest import QTest
 
 from lms_desktop.cli import verify
-from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.editing import parse_edit, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
@@ -26,38 +24,12 @@ from lms_desktop.views.gradebook.headers import wrap_title
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in, submit_file
-from tests.upgrade.test_unreadable import newer_app
+from tests.support.newer_app import newer_app
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.gradebook_page import enter, mia, omar, select
 
-
-@pytest.fixture
-def omar(open_app) -> Actor:
-    actor = open_app("A").sign_in("omar")
-    courses = actor.run(list_courses(actor.window.session))
-    course = next(row.course for row in courses if row.content.code.endswith("-1"))
-    actor.window.shell.navigate(Route("gradebook", course))
-    actor.settle()
-    return actor
-
-
-def mia(actor: Actor) -> GradebookLine:
-    return next(line for line in actor.page.table.rows.rows if line.username == "mia")
-
-
-def select(actor: Actor, title: str) -> int:
-    """Select Mia's cell in a column, and return the column's number."""
-    table = actor.page.table
-    number = [item.title for item in table.rows.book.columns].index(title)
-    table.setFocus()
-    table.setCurrentIndex(table.rows.index(table.rows.rows.index(mia(actor)), number + FIRST_ITEM_COLUMN))
-    return number
-
-
-def enter(actor: Actor, text: str) -> None:
-    actor.press_keys("F2")
-    actor.type("gradebook.cell", text)
-    actor.press_keys("Return")
+__all__ = ["omar"]
 
 
 def test_typed_grade_is_a_draft_until_released_and_the_student_sees_the_same_total(omar, open_app) -> None:

@@ -14,7 +14,7 @@ from tests.e2e.lab import sign_in
 from tests.support.terms import define_terms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gradebook.test_gradebook import enter, mia
+from tests.views.gradebook_page import enter, mia
 
 
 def open_gradebook(actor: Actor) -> int:

@@ -3,8 +3,6 @@
 import asyncio
 import csv
 import zipfile
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -15,7 +13,6 @@ from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu, QPushButton
 
-from lms_desktop.client.courses import staff
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
@@ -29,11 +26,8 @@ from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.messages.threads import list_course_threads
-from lms_desktop.client.people import people
-from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.session import Role, Session, WriteResult
+from lms_desktop.client.session import WriteResult
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
-from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
 from lms_desktop.views.grading import grading_page
@@ -41,108 +35,32 @@ from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
-from tests.e2e.gradebook.test_gradebook import release
-from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, submit_file
-from tests.support.polling import eventually
-from tests.support.templates import Template, Templates
+from tests.e2e.lab import HOUR_MS, new_assignment, submit_file
+from tests.support.gradebook import release
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import open_coursework
+from tests.views.grading_page import (
+    GradingScenario,
+    committed_rows,
+    grader,
+    intervals,
+    load_rows,
+    points,
+    scenario,
+    school,
+    select_student,
+    wait_for_commit,
+)
 from tests.views.runner import Runner
-from tests.views.school import INTERVALS, open_session
 
-QUICK_AUTOSAVE = replace(INTERVALS, grade_autosave_ms=150)
-
-
-@dataclass
-class GradingScenario:
-    """A course with two instructors and three students, two of whom have submitted."""
-
-    classroom: Classroom
-    colleague: Session
-    submitted_files: list[Path]
-
-
-async def _build(school: DemoSchool) -> tuple[int, int]:
-    classroom = await create_classroom(school, students=3)
-    invitation = await people.add_person(
-        classroom.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR)
-    )
-    colleague = await school.first_sign_in(school.nodes[0], invitation)
-    both = (classroom.instructor.person.number, colleague.person.number)
-    await staff.set_staff(classroom.instructor, course=classroom.course, people=both)
-    for number, student in enumerate(classroom.students[:2]):
-        await submit_file(student, classroom.assignment, pdfs.unique(school.folder, f"{number}.pdf", number))
-    return classroom.course, classroom.assignment
-
-
-GRADING = Template("grading-room", _build)
-
-
-@pytest.fixture
-def scenario(templates: Templates, run: Runner) -> Iterator[GradingScenario]:
-    with templates.copy(GRADING, run=run) as (school, (course, assignment)):
-        admin, instructor, colleague, *students = (
-            run(open_session(school, username))
-            for username in ("ines", "omar", "nora", "mia", "yusuf", "zofia")
-        )
-        classroom = Classroom(school, admin, instructor, students, course, assignment)
-        yield GradingScenario(classroom, colleague, [school.folder / f"{number}.pdf" for number in range(2)])
-
-
-@pytest.fixture
-def school(scenario: GradingScenario) -> DemoSchool:
-    return scenario.classroom.school
-
-
-@pytest.fixture
-def intervals() -> Intervals:
-    return QUICK_AUTOSAVE
-
-
-@pytest.fixture
-def grader(open_app, scenario: GradingScenario, intervals: Intervals) -> Iterator[Actor]:
-    """An instructor on the grading page of an assignment with two submissions."""
-    instructor = open_app("A", intervals).sign_in(INSTRUCTOR.username)
-    instructor.window.shell.navigate(Route("grading", scenario.classroom.assignment))
-    instructor.settle()
-    yield instructor
-    instructor.settle()
-    assert not [message.text for message in instructor.window.messages.history if message.tone == "danger"]
-
-
-def committed_rows(actor: Actor, scenario: GradingScenario) -> list[GradingRow]:
-    """Return the committed student rows, as read by another session."""
-    return actor.run(_load_current_rows(actor, scenario))
-
-
-async def _load_current_rows(actor: Actor, scenario: GradingScenario) -> list[GradingRow]:
-    return await _load_rows(scenario, actor.page._assignment)
-
-
-async def _load_rows(scenario: GradingScenario, assignment: int) -> list[GradingRow]:
-    return list((await load_grading_list(scenario.classroom.instructor, assignment=assignment)).rows)
-
-
-def points(students: list[GradingRow]) -> list[int | None]:
-    return [row.saved_grade.points if row.saved_grade else None for row in students]
+__all__ = ["grader", "intervals", "scenario", "school"]
 
 
 def returned(students: list[GradingRow]) -> list[str]:
     return [
         row.saved_grade.returned.names[0] for row in students if row.saved_grade and row.saved_grade.returned
     ]
-
-
-def wait_for_commit(
-    actor: Actor, scenario: GradingScenario, condition: Callable[[list[GradingRow]], object]
-) -> None:
-    """Poll until the committed rows satisfy `condition`."""
-
-    async def is_committed() -> object:
-        return condition(await _load_current_rows(actor, scenario))
-
-    actor.run(eventually(is_committed))
 
 
 def history_length(actor: Actor, scenario: GradingScenario, row: GradingRow) -> int:
@@ -153,11 +71,6 @@ def history_length(actor: Actor, scenario: GradingScenario, row: GradingRow) -> 
             )
         )
     )
-
-
-def select_student(actor: Actor, row: GradingRow) -> None:
-    actor.page.list.select(row.student)
-    actor.settle()
 
 
 def submitted_rows(actor: Actor) -> list[GradingRow]:
@@ -638,7 +551,7 @@ def test_attachment_reaches_its_student_after_navigating_away(
         sent.clear()
         moved_on.clear()
         assert leaves or form.returned is None, "must not attach to the newly selected student"
-    grades = {row.student: row.saved_grade for row in grader.run(_load_rows(scenario, page._assignment))}
+    grades = {row.student: row.saved_grade for row in grader.run(load_rows(scenario, page._assignment))}
     for row in (first, second):
         assert grades[row.student].returned.names == (f"for {row.username}.pdf",)
         assert grades[row.student].points == 900

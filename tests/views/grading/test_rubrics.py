@@ -25,12 +25,13 @@ from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to
-from tests.views.grading.test_grading_page import (
+from tests.views.grading_page import (
     GradingScenario,
     committed_rows,
     grader,
     intervals,
     points,
+    release,
     scenario,
     school,
     select_student,
@@ -54,12 +55,6 @@ def omar(grader: Actor, scenario: GradingScenario) -> Actor:
 def press(actor: Actor, keys: str) -> None:
     for key in keys.split():
         actor.press_keys(key)
-
-
-def release(actor: Actor) -> None:
-    actor.press("grading.release")
-    actor.press("release.ok")
-    actor.wait_until_closed("release")
 
 
 def test_form_stays_in_place_with_four_lines_of_feedback_beside_a_long_rubric(

@@ -15,8 +15,8 @@ from lms_desktop.school.paper.scripts import ScriptPage
 from lms_desktop.views.annotations.script_view import ScriptView
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
-from tests.documents.test_annotated_export import page_texts
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment
+from tests.support.pdf_text import page_texts
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
 from tests.support.quiz_scripts import publish_on_paper, scan_script
@@ -24,11 +24,11 @@ from tests.support.script_grading import annotate, grade, put_on_paper, readable
 from tests.support.scripts import give_script, page_jpeg
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
-from tests.views.annotations.test_annotations import comment, drag
-from tests.views.grading.test_grading_page import GradingScenario
-from tests.views.grading.test_grading_page import intervals as intervals
-from tests.views.grading.test_grading_page import scenario as scenario
-from tests.views.grading.test_grading_page import school as school
+from tests.views.annotating import comment, drag
+from tests.views.grading_page import GradingScenario
+from tests.views.grading_page import intervals as intervals
+from tests.views.grading_page import scenario as scenario
+from tests.views.grading_page import school as school
 
 
 @dataclass

@@ -9,14 +9,14 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel, QPushButton, QScrollBar
 
-from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.messages import threads as api
 from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.views.messages.thread_view import ThreadView
-from lms_desktop.views.screen.page import Route
 from tests.views import sample_conversations
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.messages.threads import badge, current_thread_id, navigate
+from tests.views.sample_courses import load_course
 
 
 @pytest.fixture
@@ -27,12 +27,6 @@ def mia(open_app) -> Actor:
 @pytest.fixture
 def omar(open_app) -> Actor:
     return open_app("C").sign_in("omar")
-
-
-def load_course(actor: Actor) -> courses_api.CourseDetails:
-    cards = actor.run(courses_api.list_courses(actor.window.session))
-    card = next(card for card in cards if card.content.title == "Introduction to Algorithms")
-    return actor.run(courses_api.load_course_details(actor.window.session, course=card.course))
 
 
 def post_question(actor: Actor, text: str) -> int:
@@ -50,21 +44,6 @@ def select_thread(actor: Actor, number: int) -> None:
     table.select(number)
     actor.wait_until(lambda: current_thread_id(actor.page.thread_view) == number)
     actor.settle()
-
-
-def current_thread_id(view: ThreadView) -> int | None:
-    return getattr(getattr(view.current, "summary", None), "question", None)
-
-
-def navigate(actor: Actor, name: str, item: int | None = None) -> None:
-    actor.window.shell.navigate(Route(name, 0, "Messages", item))
-    actor.settle()
-
-
-def badge(actor: Actor, name: str) -> int:
-    """Return the count on a sidebar badge, or 0 if it is hidden."""
-    mark = actor.window.shell.sidebar.badges[name]
-    return int(mark.text()) if mark.isVisible() else 0
 
 
 @pytest.mark.smoke

@@ -11,7 +11,8 @@ from lms_desktop.views.shell.inbox import show_notice
 from lms_desktop.views.widgets.people_picker import PERSON_ROLE
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
-from tests.views.messages.test_messages import badge, current_thread_id, load_course, navigate
+from tests.views.messages.threads import badge, current_thread_id, navigate
+from tests.views.sample_courses import load_course
 
 
 def test_student_is_notified_replies_and_staff_see_that_it_was_read(open_app) -> None:

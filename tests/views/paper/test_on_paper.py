@@ -16,9 +16,7 @@ from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.tutor.record_answers import answer_from_records
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
-from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, MINUTE
-from lms_desktop.school.people.people import Role, list_people
 from lms_desktop.school.submissions.submission_status import list_grading_summaries
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.gradebook.grid import cell_appearance
@@ -27,19 +25,8 @@ from tests.support.paper_quizzes import publish_test
 from tests.support.scripts import give_script
 from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, manage, open_coursework, open_new, switch_to
-from tests.views.coursework.test_reading import shown
-
-
-def list_students(teacher: Actor) -> list[int]:
-    people = teacher.run(teacher.window.session.query(list_people))
-    return [row.person for row in people if row.role is Role.STUDENT]
-
-
-def create_class(teacher: Actor, *students: int) -> int:
-    session = teacher.window.session
-    home: int = teacher.run(course.create_course(session, Course("Space", "S", ""))).record_id
-    teacher.run(course.enrol(session, course=home, students=students))
-    return home
+from tests.views.navigation import shown
+from tests.views.sample_courses import create_class, list_students
 
 
 def assert_only_on_paper(teacher: Actor, student: Actor, row: AssignmentRow) -> None:

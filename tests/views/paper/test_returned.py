@@ -35,9 +35,9 @@ from tests.support.returned_scripts import (
 )
 from tests.support.scripts import give_script
 from tests.views.actor import Actor
-from tests.views.coursework.test_reading import shown
-from tests.views.paper.test_on_paper import create_class
-from tests.views.submissions.test_typed_answers import reset_passphrase
+from tests.views.navigation import shown
+from tests.views.sample_courses import create_class
+from tests.views.student_work import reset_passphrase
 
 
 def inbox(student: Actor) -> list[str]:

@@ -38,9 +38,9 @@ from tests.support.script_grading import grade, release_all
 from tests.support.scripts import page_jpeg
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
-from tests.views.grading.test_grading_page import GradingScenario
-from tests.views.grading.test_grading_page import scenario as scenario
-from tests.views.grading.test_grading_page import school as school
+from tests.views.grading_page import GradingScenario
+from tests.views.grading_page import scenario as scenario
+from tests.views.grading_page import school as school
 
 BLANK = PageReading(None, PageProblem.BLANK)
 OTHER_TEST = PageReading(None, PageProblem.OTHER_TEST)

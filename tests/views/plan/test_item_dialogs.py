@@ -9,7 +9,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from tests.views.actor import Actor
 from tests.views.course_page import edit_item, outline
-from tests.views.plan.test_plan import omar
+from tests.views.plan_page import omar
 
 __all__ = ["omar"]
 

@@ -11,7 +11,7 @@ from lms_desktop.client.local_autosaves import SavedForm
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, edit_item, outline, row_of
-from tests.views.plan.test_plan import fill, omar
+from tests.views.plan_page import fill, omar
 from tests.views.school import open_session
 
 __all__ = ["omar"]

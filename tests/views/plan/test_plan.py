@@ -26,36 +26,14 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.plan.plan_list import ITEM_MIME_TYPE
-from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import ScrollPage
 from tests.e2e.lab import submit_file
 from tests.support.course_items import add_material
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, open_tab, outline, row_of, trigger_menu_item
+from tests.views.plan_page import fill, omar, visit
 
-
-@pytest.fixture
-def omar(open_app) -> Actor:
-    actor = open_app("A").sign_in("omar")
-    session = actor.window.session
-    course = actor.run(courses_api.create_course(session, Course("Science", "SCI", ""))).record_id
-    students = actor.run(courses_api.list_students(session, course=course))
-    actor.run(courses_api.enrol(session, course=course, students=tuple(row.person for row in students)))
-    return visit(actor, course)
-
-
-def visit(actor: Actor, course: int) -> Actor:
-    actor.window.shell.navigate(Route("course", course))
-    actor.settle()
-    return actor
-
-
-def fill(actor: Actor, titles: str, save=drafts.publish) -> None:
-    """Append pages, and a section for each title in upper case."""
-    for title in titles.split():
-        content = Section(title) if title.isupper() else Material(title, text=f"About {title}")
-        actor.run(save(actor.window.session, course=actor.page.course_id, content=content))
-    actor.settle()
+__all__ = ["omar"]
 
 
 def drop_above(actor: Actor, dragged: str | Path, target: str) -> None:

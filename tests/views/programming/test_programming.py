@@ -43,7 +43,7 @@ from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, switch_to
-from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
+from tests.views.grading_page import GradingScenario, grader, intervals, scenario, school
 
 __all__ = ["grader", "intervals", "scenario", "school"]
 

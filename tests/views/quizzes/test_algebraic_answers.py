@@ -11,8 +11,8 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.session import Session
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from tests.views.actor import Actor
-from tests.views.quizzes.test_numeric_answers import choose, newest_question, open_bank
-from tests.views.quizzes.test_quiz_results import confirm
+from tests.views.question_bank import choose, newest_question, open_bank
+from tests.views.quizzes.results_page import confirm
 
 
 def open_editor(open_app: Callable[..., Actor]) -> tuple[Actor, int]:

@@ -23,7 +23,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from tests.support.exams import open_exam
 from tests.views.actor import Actor
-from tests.views.quizzes.test_quiz_results import confirm, mias_row, previewed, released_points
+from tests.views.quizzes.results_page import confirm, mias_row, previewed, released_points
 from tests.views.school import open_session
 
 QUESTION = QuizItem("¿Cuántos metros hay en 25 km?", Numeric((NumericAnswer("25000"),)))

@@ -34,8 +34,8 @@ from tests.support.exams import open_exam
 from tests.support.quiz_items import GUIDED, ITEMS
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
-from tests.views.quizzes.test_numeric_answers import newest_question, open_bank
-from tests.views.quizzes.test_quiz_results import confirm
+from tests.views.question_bank import newest_question, open_bank
+from tests.views.quizzes.results_page import confirm
 
 HINTS_TAB = 2
 

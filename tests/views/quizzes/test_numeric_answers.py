@@ -20,18 +20,20 @@ from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import load_student_questions
-from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import required_version
-from tests.assessment.test_numeric import METRES, number
 from tests.support.exams import open_exam
+from tests.support.numeric_questions import METRES, number
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
-from tests.views.course_page import open_tab
-from tests.views.quizzes.test_quiz_results import answer, confirm, mias_row, released_points
+from tests.views.question_bank import choose, newest_question, old_school, open_bank
+from tests.views.quizzes.results_page import answer, confirm, mias_row, released_points
 from tests.views.school import open_session
+
+__all__ = ["old_school"]
+
 
 LENGTH = QuizItem("How long is the room?", number("5", units=METRES), 200, category="Rooms")
 
@@ -46,31 +48,9 @@ def course(omar: Actor) -> int:
     return omar.run(list_courses(omar.window.session))[0].course
 
 
-@pytest.fixture
-def old_school(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Every app sees rules version 1, as while some computer has not been updated."""
-    version = property(lambda _session: 1, lambda _session, _value: None)
-    monkeypatch.setattr(Session, "rules_version", version, raising=False)
-
-
 def publish(omar: Actor, course: int, item: QuizItem = LENGTH, *, practice: bool = False) -> QuizRow:
     key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(practice=practice)), {1: item}, b"secret")
     return omar.run(open_exam(omar.window.session, course, key=key))
-
-
-def open_bank(omar: Actor, course: int) -> None:
-    omar.window.shell.navigate(Route("course", course))
-    open_tab(omar, "item_bank")
-
-
-def newest_question(omar: Actor, course: int) -> QuizItem:
-    bank = ItemBank(omar.window.session, course)
-    omar.run(bank.load())
-    return list(bank.items.values())[-1]
-
-
-def choose(omar: Actor, name: str, text: str) -> None:
-    omar.find(f"item_dialog.{name}").setCurrentText(text)
 
 
 def test_the_editor_explains_bad_settings_and_saves_good_ones(omar: Actor, course: int) -> None:

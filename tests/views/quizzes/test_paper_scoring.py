@@ -38,7 +38,7 @@ from tests.support.quiz_scripts import (
 )
 from tests.support.script_grading import release_all
 from tests.views.actor import Actor
-from tests.views.gradebook.test_gradebook import select
+from tests.views.gradebook_page import select
 
 CHOICE = "single_choice"
 SEVERAL = "multiple_choice"

@@ -22,10 +22,9 @@ from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
-from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.attempt import resume_attempt, start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.review import load_own_review
@@ -37,7 +36,6 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_grading_summaries
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
-from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
 from tests.support.exams import EXAM, open_exam
@@ -45,6 +43,7 @@ from tests.support.quiz_items import ITEMS, sample_quiz
 from tests.support.small_school.quizzes import seed_quizzes
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to
+from tests.views.quizzes.results_page import answer, confirm, mias_row, previewed, released_points
 from tests.views.school import open_session
 
 
@@ -66,31 +65,6 @@ def publish(omar: Actor, *kinds: str, settings: QuizSettings | None = None) -> Q
     omar.window.shell.navigate(Route("coursework", quiz.assignment))
     omar.settle()
     return quiz
-
-
-def answer(attempt: QuizAttempt, *values: str) -> QuizAttempt:
-    for prompt, value in zip(attempt.prompts, values, strict=False):
-        attempt.answer(Response(prompt.item, (value,)))
-    return attempt
-
-
-def mias_row(omar: Actor) -> MonitorRow:
-    return next(row for row in omar.page.results.students.table.rows.rows if row.grading.username == "mia")
-
-
-def confirm(omar: Actor, dialog: str) -> None:
-    omar.press(f"{dialog}.ok")
-    omar.wait_until_closed(dialog)
-
-
-def released_points(omar: Actor, mia: Session, quiz: QuizRow) -> int | None:
-    return omar.run(load_grade_history(mia, assignment=quiz.assignment, student=mia.person.number))[
-        0
-    ].value.points
-
-
-def previewed(omar: Actor) -> list[tuple[str, str]]:
-    return [(line.before, line.after) for line in omar.find("grade_changes.table").rows.rows]
 
 
 def last_reason(omar: Actor, mia: Session, quiz: QuizRow) -> str:

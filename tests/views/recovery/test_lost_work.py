@@ -36,9 +36,9 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, submit_file
-from tests.e2e.machines.test_admin import admin
 from tests.node.endpoints import Endpoint
 from tests.support.polling import eventually
+from tests.support.shell import admin
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 

@@ -17,7 +17,7 @@ from tests.support.report_cards import add_tutor_group, release_all
 from tests.support.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
-from tests.views.report_cards.test_term_end import go
+from tests.views.navigation import go
 
 
 class TermEnd:

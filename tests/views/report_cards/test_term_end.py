@@ -20,11 +20,7 @@ from tests.support.attendance import mark_lesson
 from tests.support.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
-
-
-def go(actor: Actor, route: Route) -> None:
-    actor.window.shell.navigate(route)
-    actor.settle()
+from tests.views.navigation import go
 
 
 def type_here(text: str) -> None:

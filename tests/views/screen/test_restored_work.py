@@ -13,11 +13,13 @@ from lms_desktop.client.submissions import working_copies
 from lms_desktop.views.courses.material_dialogs import SolutionsField
 from lms_desktop.views.screen.page import Route
 from tests.client.folders import write_tree
-from tests.views.actor import Actor
+from tests.views.actor import Actor, OpenApp
 from tests.views.course_page import open_new_page
 from tests.views.coursework.pages import open_coursework
-from tests.views.screen.test_unsaved_work import OpenApp, escape, navigate, publish, sign_out
-from tests.views.submissions.test_projects import listed_files
+from tests.views.forms import escape
+from tests.views.navigation import navigate, sign_out
+from tests.views.sample_courses import publish
+from tests.views.student_work import listed_files
 
 
 def edit(actor: Actor, assignment: int, **changes: str) -> Any:

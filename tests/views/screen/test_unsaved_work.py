@@ -7,36 +7,30 @@ import asyncio
 import os
 import re
 import zipfile
-from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QPoint, QRect, Qt
+from PySide6.QtCore import QPoint, QRect
 from PySide6.QtGui import QCloseEvent
-from PySide6.QtTest import QTest
 
 from lms_desktop import views
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
 from lms_desktop.client.link import ConnectionChanged
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.demo.school import due_in_days
-from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.dialogs import StaffDialog
 from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog
-from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import desktop_activity
-from lms_desktop.views.widgets.dialogs import Dialog
 from tests.support.course_items import add_material
 from tests.views.accessibility import find_label_problems
-from tests.views.actor import Actor
+from tests.views.actor import Actor, OpenApp
 from tests.views.course_page import open_new_page
-from tests.views.school import get_demo_person, open_session
-
-OpenApp = Callable[[str], Actor]
+from tests.views.forms import escape, open_form, write
+from tests.views.navigation import navigate, sign_out
+from tests.views.sample_courses import publish
+from tests.views.school import open_session
 
 WITHOUT_AUTOSAVE = {
     "DataExportDialog": "it only chooses what to download",
@@ -70,32 +64,6 @@ class CloseButtonClick(QCloseEvent):
         return True
 
 
-def write(path: Path, text: str = "content") -> Path:
-    path.parent.mkdir(exist_ok=True)
-    path.write_text(text)
-    return path
-
-
-def publish(actor: Actor, paths: Sequence[Path] = ()) -> int:
-    async def add() -> int:
-        machine, passphrase = actor.school.node("A"), get_demo_person(actor.school, "omar").passphrase
-        omar = await signin.sign_in(
-            machine.link, username="omar", passphrase=passphrase, user_data=machine.user_data
-        )
-        course = (await courses_api.list_courses(omar))[0].course
-        content = Assignment("Planets", "Name three.", None, due_in_days(5, "17:00"), omar.zone, 1000)
-        sent = await courses_api.add_assignment(omar, course=course, content=content, paths=paths)
-        omar.sign_out()
-        return sent.record_id
-
-    return actor.run(add())
-
-
-def navigate(actor: Actor, name: str, key: int = 0) -> None:
-    actor.window.shell.navigate(Route(name, key))
-    actor.settle()
-
-
 def open_material(actor: Actor, folder: Path) -> None:
     """Open planets.txt as a working copy that belongs to no workspace."""
     omar, paths = actor.run(open_session(actor.school, "omar")), [write(folder / "planets.txt")]
@@ -104,28 +72,6 @@ def open_material(actor: Actor, folder: Path) -> None:
     omar.sign_out()
     navigate(actor, "material", sent.record_id)
     actor.press("reader.outside")
-
-
-def sign_out(actor: Actor, reminder: str = "") -> None:
-    actor.window.sign_out()
-    if reminder:
-        assert reminder in actor.visible_text(actor.dialog("reminder"))
-        assert find_label_problems(actor.dialog("reminder")) == []
-        actor.press("reminder.ok", settle=False)
-    actor.wait_until(lambda: actor.window.session is None)
-
-
-def open_form(actor: Actor, kind: type[Dialog], *arguments: object) -> Dialog:
-    course = actor.run(courses_api.list_courses(actor.window.session))[0].course
-    dialog = kind(actor.page, actor.page.context, course, *arguments, lambda: None)
-    dialog.open()
-    actor.settle()
-    actor.wait_until(lambda: not dialog.tasks.running)
-    return dialog
-
-
-def escape(dialog: Dialog) -> None:
-    QTest.keyClick(dialog, Qt.Key.Key_Escape)
 
 
 def test_every_dialog_with_input_fields_autosaves() -> None:

@@ -10,7 +10,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from tests.views.actor import Actor
 from tests.views.course_page import row_of
-from tests.views.plan.test_plan import fill, omar
+from tests.views.plan_page import fill, omar
 
 __all__ = ["omar"]
 

@@ -10,7 +10,7 @@ import pytest
 
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import PAGES
-from tests.test_docs import ROOT
+from tests.tiers import TESTS
 from tests.views.actor import Actor
 
 IMPORTS = """
@@ -26,7 +26,7 @@ from lms_desktop.views.widgets.tables import Column, Table
 def test_the_example_page_lists_the_courses(
     open_app: Callable[..., Actor], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    recipe = (ROOT / "CONTRIBUTING.md").read_text("utf-8").partition("## Add a page")[2]
+    recipe = (TESTS.parent / "CONTRIBUTING.md").read_text("utf-8").partition("## Add a page")[2]
     example = re.findall(r"```python\n(.*?)```", recipe, re.DOTALL)[0]
     module = ModuleType("lms_desktop.views.course_names")
     exec(IMPORTS + textwrap.dedent(example), vars(module))

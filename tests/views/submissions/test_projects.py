@@ -15,7 +15,7 @@ from lms_desktop.views.viewer.file_pages import default_file
 from tests.client.folders import write_tree
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.submissions.test_student import open_due
+from tests.views.student_work import listed_files, open_due
 
 
 @pytest.fixture
@@ -23,13 +23,6 @@ def student(open_app: Callable[[str], Actor]) -> Actor:
     actor = open_app("A").sign_in("zofia")
     open_due(actor)
     return actor
-
-
-def listed_files(actor: Actor) -> dict[str, str]:
-    return {
-        entry.file.name: entry.path.read_text()
-        for entry in actor.page.submit_panel.selection.review.files.rows.rows
-    }
 
 
 def test_an_excluded_folder_can_be_included(student: Actor, tmp_path: Path) -> None:

@@ -29,6 +29,7 @@ from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.school import INTERVALS, get_demo_person
+from tests.views.student_work import open_due
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
 OTHER = resource("courses", "sample-profile-2.pdf")
@@ -109,17 +110,6 @@ def test_opened_material_is_marked_read_and_can_be_saved(mia: Actor, tmp_path: P
     mia.window.shell.go_back()
     mia.settle()
     mia.run(eventually(is_read))
-
-
-def open_due(actor: Actor) -> None:
-    """Open the first due assignment on the dashboard."""
-    due = next(
-        widget
-        for widget in actor.page.findChildren(QPushButton)
-        if widget.objectName().startswith("dashboard.due.")
-    )
-    due.click()
-    actor.settle()
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.latest_values import ValueWriter, put_value
-from lms_desktop.client.people import people
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, TypedAnswer
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.client.synced_autosaves import encrypt_value
@@ -21,9 +20,11 @@ from lms_desktop.school.submissions.submissions import list_assignment_submissio
 from lms_desktop.trust.latest_value import KEEP_TTL_S
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
-from tests.e2e.workspaces.test_workspaces import save
-from tests.views.actor import Actor
-from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out
+from tests.support.workspaces import save
+from tests.views.actor import Actor, OpenApp
+from tests.views.navigation import navigate, sign_out
+from tests.views.sample_courses import publish
+from tests.views.student_work import reset_passphrase
 
 
 def start_typing(zofia: Actor) -> int:
@@ -33,14 +34,6 @@ def start_typing(zofia: Actor) -> int:
     zofia.wait_for_text("Course staff can read and collect your work")
     zofia.type("submission.answer", "Mars and Venus")
     return assignment
-
-
-def reset_passphrase(zofia: Actor) -> None:
-    school = zofia.school
-    ines = zofia.run(sign_in(school, "ines"))
-    (account,) = [row for row in zofia.run(people.list_accounts(ines)) if row.username == "zofia"]
-    school.people[:] = [person for person in school.people if person.username != "zofia"]
-    zofia.run(school.first_sign_in(school.nodes[0], zofia.run(people.reinvite(ines, person=account))))
 
 
 def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:

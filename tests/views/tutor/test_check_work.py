@@ -6,7 +6,7 @@ from lms_desktop.client.tutor import conversations
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.school import open_session
-from tests.views.tutor.test_tutor_chat import INDEXING_TIMEOUT_S, mia
+from tests.views.tutor.chat import INDEXING_TIMEOUT_S, mia
 
 __all__ = ["mia"]
 

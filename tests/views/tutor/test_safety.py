@@ -15,10 +15,11 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import decode
 from tests.support.polling import eventually
-from tests.tutor.relevance.test_safety import INDIRECT
+from tests.support.safety_messages import INDIRECT
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.tutor.test_tutor_chat import READY, load_course
+from tests.views.sample_courses import load_course
+from tests.views.tutor.chat import READY
 
 
 @pytest.fixture

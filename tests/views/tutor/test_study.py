@@ -39,8 +39,8 @@ from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
 from tests.support.course_items import add_material, archive_assignment, archive_material
+from tests.support.model_server import DONE, stub_server
 from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
-from tests.tutor.llm.test_remote import DONE, stub_server
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

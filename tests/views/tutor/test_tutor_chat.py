@@ -10,7 +10,6 @@ from PySide6.QtGui import QGuiApplication, QHelpEvent, QImage, QKeySequence
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QPushButton
 
-from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sources import build_source, list_documents
 from lms_desktop.client.messages import threads as questions_api
@@ -26,26 +25,11 @@ from tests.views import sample_conversations
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
+from tests.views.sample_courses import load_course
 from tests.views.school import open_session
+from tests.views.tutor.chat import INDEXING_TIMEOUT_S, READY, mia
 
-READY = api.TutorState("host", "LAB-B", "generative", "gpt2", "ready", 0, 4, 4, "")
-
-
-@pytest.fixture
-def mia(open_app) -> Actor:
-    actor: Actor = open_app("B").sign_in("mia")
-    page = load_course(actor)
-    actor.window.shell.navigate(Route("course", page.row.course))
-    actor.settle()
-    actor.press("course.ask")
-    assert actor.page.objectName() == "page.ask"
-    return actor
-
-
-def load_course(actor: Actor) -> courses_api.CourseDetails:
-    cards = actor.run(courses_api.list_courses(actor.window.session))
-    card = next(card for card in cards if card.content.title == "Introduction to Algorithms")
-    return actor.run(courses_api.load_course_details(actor.window.session, course=card.course))
+__all__ = ["mia"]
 
 
 def show_exchange(actor: Actor, state: ExchangeState) -> ExchangeCard:
@@ -69,9 +53,6 @@ def test_a_follow_up_can_be_typed_after_clicking_ask(mia: Actor) -> None:
     ask.click()
     mia.settle()
     assert mia.window.focusWidget() is page.composer
-
-
-INDEXING_TIMEOUT_S = 90.0  # Indexing takes about 10 s on an idle machine.
 
 
 @pytest.mark.usefixtures("tutor_host")

@@ -8,14 +8,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from pypdf.generic import (
-    ArrayObject,
-    DictionaryObject,
-    NameObject,
-    NumberObject,
-    PdfObject,
-    TextStringObject,
-)
+from pypdf.generic import ArrayObject, DictionaryObject, NameObject, NumberObject, PdfObject, TextStringObject
 from reportlab.pdfgen.canvas import Canvas
 
 from lms_desktop.documents.pdf_merge import merge_pdfs
@@ -31,7 +24,7 @@ from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimit
 from lms_desktop.views.viewer import printing
 from tests.client import pdfs
 from tests.client.pdfs import numbers
-from tests.views.viewer.test_printing import pdf_printer
+from tests.views.viewer.printers import pdf_printer
 
 DIAGONAL = numbers(30, 70, 190, 130)
 QUAD_POINTS = numbers(20, 140, 200, 140, 20, 60, 200, 60)

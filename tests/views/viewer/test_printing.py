@@ -19,16 +19,9 @@ from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
 from tests.client import pdfs
 from tests.views.runner import Runner
+from tests.views.viewer.printers import pdf_printer
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
-
-
-def pdf_printer(path: Path) -> QPrinter:
-    printer = QPrinter(QPrinter.PrinterMode.HighResolution)
-    printer.setOutputFormat(QPrinter.OutputFormat.PdfFormat)
-    printer.setOutputFileName(str(path))
-    printer.setResolution(100)
-    return printer
 
 
 def darkness(path: Path, page: int = 0) -> float:

@@ -17,7 +17,8 @@ from lms_desktop.views.screen.page import Route
 from tests.support.course_items import archive_assignment
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab, row_of, trigger_menu_item
-from tests.views.courses.test_course_management import new_course, wait_for_loaded_dialog
+from tests.views.forms import wait_for_loaded_dialog
+from tests.views.sample_courses import new_course
 
 MATERIAL = resource("courses", "reefs.pdf")
 

@@ -15,8 +15,9 @@ from lms_desktop.views.widgets.common import Banner
 from tests.views.accessibility import find_interactive_widgets
 from tests.views.actor import Actor
 from tests.views.barrier import wait_for_layout
-from tests.views.screen.test_unsaved_work import navigate, publish
-from tests.views.widgets.test_stable_layout import Controls
+from tests.views.navigation import navigate
+from tests.views.sample_courses import publish
+from tests.views.widgets.positions import Controls
 
 
 def find_disturbances(actor: Actor, root: QWidget) -> list[str]:

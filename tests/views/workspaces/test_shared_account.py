@@ -13,9 +13,11 @@ import pytest
 
 from lms_desktop.client.submissions import working_copies
 from tests.e2e.gui.driver import x_server
-from tests.views.actor import Actor
-from tests.views.screen.test_unsaved_work import OpenApp, publish, sign_out, write
-from tests.views.workspaces.test_workspace import start_working
+from tests.views.actor import Actor, OpenApp
+from tests.views.forms import write
+from tests.views.navigation import sign_out
+from tests.views.sample_courses import publish
+from tests.views.student_work import start_working
 
 PROGRAMS = ("Xvfb", "xdotool", "thonny", "lowriter")
 pytestmark = [

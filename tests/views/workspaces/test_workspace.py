@@ -12,20 +12,11 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.grading.rewrap import Rewrapper
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
-from tests.views.actor import Actor
-from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out, write
-from tests.views.submissions.test_typed_answers import reset_passphrase
-
-
-def start_working(actor: Actor, assignment: int) -> Path:
-    navigate(actor, "assignment", assignment)
-    if "In class" in actor.visible_text():
-        actor.choose_menu_item("workspace.more", "workspace.start")
-        actor.settle()
-    else:
-        actor.press("workspace.open")
-    actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
-    return actor.page.workspace_panel.workspace.folder.path
+from tests.views.actor import OpenApp
+from tests.views.forms import write
+from tests.views.navigation import navigate, sign_out
+from tests.views.sample_courses import publish
+from tests.views.student_work import reset_passphrase, start_working
 
 
 def test_an_essay_offers_a_workspace_only_in_a_menu(open_app: OpenApp, opened: list[Path]) -> None:

@@ -19,8 +19,8 @@ from tests.e2e.gradebook.model.machine import CALENDARS, SchoolYear
 from tests.e2e.gradebook.model.oracle import NO_TERM, Scheme
 from tests.e2e.lab import sign_in
 from tests.e2e.laptop import add_laptop
-from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up
 from tests.support.templates import Templates
 
 

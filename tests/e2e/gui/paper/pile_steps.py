@@ -28,7 +28,7 @@ from tests.support.name_order import sort_by_first_name
 from tests.support.paper import render_pages
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
-from tests.web.test_page import see
+from tests.web.chromium import see
 
 IMPORT_TIMEOUT_S = 300
 

@@ -9,7 +9,7 @@ from tests.e2e.gui.paper.questions import ESSAY, TOTAL
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
 from tests.e2e.gui.paper.students import answers_of, essay_of, total_of
 from tests.e2e.gui.term.tasks import MIA, YUSUF
-from tests.web.test_page import see, tap
+from tests.web.chromium import see, tap
 
 REQUESTS = {MIA: "I meant the tilt.", YUSUF: "Please read my answer again."}
 

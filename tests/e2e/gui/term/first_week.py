@@ -19,7 +19,7 @@ from tests.e2e.gui.term.tasks import (
     submit_at_school,
     submit_on_phone,
 )
-from tests.web.test_page import see, tap
+from tests.web.chromium import see, tap
 
 REMINDER = "Your source questions were due yesterday. Can you send them tonight?"
 REPLY = "Sorry, I missed two lessons. I will send them after dinner."

@@ -54,7 +54,7 @@ from tests.e2e.lab import Classroom
 from tests.support.discussions import crack_posts
 from tests.support.polling import eventually
 from tests.views.runner import visible_text
-from tests.web.test_page import see, tap
+from tests.web.chromium import see, tap
 
 MIAS_CARD = """
     Harbour School

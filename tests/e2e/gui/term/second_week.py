@@ -26,7 +26,7 @@ from tests.e2e.gui.term.tasks import (
     take_history_attendance,
 )
 from tests.support.polling import eventually
-from tests.web.test_page import see, tap
+from tests.web.chromium import see, tap
 
 DEBATE = "Was Caesar a tyrant?"
 MIAS_POST = "Yes. He made himself dictator for life."

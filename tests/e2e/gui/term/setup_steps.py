@@ -15,7 +15,7 @@ from tests.e2e.gui.term.story import Story
 from tests.e2e.gui.term.tasks import FORM, HISTORY, NOTHING, SCIENCE, TYPED, december, set_work
 from tests.gateway.support import enable_gateway
 from tests.support.name_order import sort_by_first_name
-from tests.web.test_page import see
+from tests.web.chromium import see
 
 HEAD_OF_YEAR = NewPerson("helen", "Helen Berg", Role.INSTRUCTOR)
 TERMS = (("Autumn", date(2027, 8, 16), december(17)), ("Spring", date(2028, 1, 3), date(2028, 6, 16)))

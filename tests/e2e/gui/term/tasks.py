@@ -10,7 +10,7 @@ from tests.e2e.gui.term.desk import Desk
 from tests.e2e.gui.term.story import Story
 from tests.support.polling import eventually
 from tests.views.attendance.grid_buttons import button_centre
-from tests.web.test_page import see, tap
+from tests.web.chromium import see, tap
 
 MIA = "Mia Larsen"
 YUSUF = "Yusuf Demir"

@@ -25,10 +25,10 @@ from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, Matc
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from tests.node.endpoints import Endpoint, connected_endpoints
+from tests.node.epochs import make_notifier, recovery_command
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.raft.cluster import Cluster
 from tests.node.raft.disk import chain
-from tests.node.recovery.test_disaster_recovery import make_notifier, recovery_command
 from tests.support.polling import eventually
 
 CHECKER = ("gcc", "-O1", "-w", "-DSAFETY", "-DCOLLAPSE", "-o", "pan", "pan.c")

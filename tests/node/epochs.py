@@ -1,0 +1,41 @@
+"""Builds the command that starts a new epoch after a disaster, and a receiver for news of that epoch."""
+
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.lifecycle import Lifecycle
+from lms_desktop.node.recovery.notices import EpochNotifier
+from lms_desktop.node.transport.cluster_file import ClusterInfo
+from lms_desktop.school.machines.lifecycle import SchoolRecovery, recovery_message
+from lms_desktop.school.machines.machines import MachineRegistration
+from lms_desktop.trust.primitives import CurveKeys, SigningKey
+from tests.node.log_builder import LedgerReplica, LogBuilder
+
+MACHINE = SigningKey(bytes([5]) * 32)
+INCARNATION = bytes([6]) * 16
+
+
+def recovery_command(
+    school: LogBuilder, *, author: int = 1, epoch: int = 2, machine: int = 3
+) -> SchoolRecovery:
+    curve = CurveKeys(bytes([4]) * 32).public
+    facts = MachineRegistration(MACHINE.public, curve, "New", "10.0.0.9", 1, 2, INCARNATION, bytes(32))
+    proof = MACHINE.sign(recovery_message(school.genesis.cluster_id, author, epoch, facts))
+    return SchoolRecovery(epoch, machine, facts, proof)
+
+
+def make_notifier(
+    school: ClusterInfo,
+    replica: LedgerReplica,
+    alarms: AlarmRegistry,
+    lifecycle: Lifecycle,
+    folder: Path = Path(),
+) -> EpochNotifier:
+    """Create an `EpochNotifier` that only receives."""
+    transport = SimpleNamespace(on_request=lambda request_type, handler: None)
+    host: Any = SimpleNamespace(ledger=replica.ledger, alarms=alarms, transport=transport)
+    me: Any = SimpleNamespace(folder=folder, cluster=school)
+    sender: Any = None
+    return EpochNotifier(me, host, sender, lifecycle)

@@ -1,0 +1,49 @@
+"""Steps for tests of a student's assignment page, with its selected files, typed answer and workspace."""
+
+from pathlib import Path
+
+from PySide6.QtWidgets import QPushButton
+
+from lms_desktop.client.people import people
+from tests.e2e.lab import sign_in
+from tests.views.actor import Actor
+from tests.views.navigation import navigate
+
+
+def listed_files(actor: Actor) -> dict[str, str]:
+    """Return the text of each file that is selected for submission, by name."""
+    return {
+        entry.file.name: entry.path.read_text()
+        for entry in actor.page.submit_panel.selection.review.files.rows.rows
+    }
+
+
+def open_due(actor: Actor) -> None:
+    """Open the first due assignment on the dashboard."""
+    due = next(
+        widget
+        for widget in actor.page.findChildren(QPushButton)
+        if widget.objectName().startswith("dashboard.due.")
+    )
+    due.click()
+    actor.settle()
+
+
+def reset_passphrase(zofia: Actor) -> None:
+    school = zofia.school
+    ines = zofia.run(sign_in(school, "ines"))
+    (account,) = [row for row in zofia.run(people.list_accounts(ines)) if row.username == "zofia"]
+    school.people[:] = [person for person in school.people if person.username != "zofia"]
+    zofia.run(school.first_sign_in(school.nodes[0], zofia.run(people.reinvite(ines, person=account))))
+
+
+def start_working(actor: Actor, assignment: int) -> Path:
+    """Open an assignment's workspace, and return its folder."""
+    navigate(actor, "assignment", assignment)
+    if "In class" in actor.visible_text():
+        actor.choose_menu_item("workspace.more", "workspace.start")
+        actor.settle()
+    else:
+        actor.press("workspace.open")
+    actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
+    return actor.page.workspace_panel.workspace.folder.path
