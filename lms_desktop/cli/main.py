@@ -133,9 +133,9 @@ def _dispatch_internal(arguments: list[str]) -> int | None:  # noqa: C901 - one 
     """Run a subcommand that only programs call, or return None if the arguments name none."""
     match arguments:
         case ["tutor", "worker", *rest]:
-            from lms_desktop.tutor import worker
+            from lms_desktop.tutor.worker import process
 
-            return worker.main(rest)
+            return process.main(rest)
         case ["tutor", "extract", *rest]:
             from lms_desktop.documents import text_extractor
 

@@ -39,7 +39,9 @@ from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
 from lms_desktop.tutor.retrieval.reranker import load_optional_reranker
-from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
+from lms_desktop.tutor.worker.generation import GenerationThread
+from lms_desktop.tutor.worker.indexer import IndexerThread
+from lms_desktop.tutor.worker.retrieval import RetrievalThread
 
 MAX_FILES: Final = 1_000
 DEADLINE_MS: Final = 120_000  # per answer, as in production

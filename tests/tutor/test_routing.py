@@ -13,7 +13,8 @@ from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClass
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.worker import IndexedCourse, build_grounding, select_sources
+from lms_desktop.tutor.worker.answers import build_grounding, select_sources
+from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
 

@@ -32,13 +32,15 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
-from lms_desktop.tutor import worker
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import load_reranker
-from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
+from lms_desktop.tutor.worker.generation import HEALTH_CHECK_INTERVAL_S, GenerationThread
+from lms_desktop.tutor.worker.indexer import IndexerThread
+from lms_desktop.tutor.worker.retrieval import RetrievalThread
+from lms_desktop.tutor.worker.safety import SafetyThread
 from tests.support.polling import until
 from tests.tutor import scans
 from tests.tutor.courses import make_question
@@ -114,7 +116,7 @@ def test_previous_snapshot_is_served_during_reindex(running: RunningIndexer) -> 
 def test_unused_snapshot_is_evicted_and_reloaded(
     running: RunningIndexer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(worker, "MAX_SNAPSHOT_BYTES", 0)
+    monkeypatch.setattr("lms_desktop.tutor.worker.indexer.MAX_SNAPSHOT_BYTES", 0)
     for course, text in ((1, REEF), (2, HEAP)):
         running.thread.submit(index_command(course, text))
         until(lambda course=course: running.ready(course))  # type: ignore[misc]
@@ -221,7 +223,7 @@ def test_question_about_new_material_is_not_declined_while_it_is_indexed(
         return end.code if isinstance(end, AnswerFailed) else end.text
 
     monkeypatch.setattr(IndexStore, "build", held_build)
-    monkeypatch.setattr(worker, "INDEX_WAIT_S", 0)
+    monkeypatch.setattr("lms_desktop.tutor.worker.retrieval.INDEX_WAIT_S", 0)
     retrieval = RetrievalThread(indexer, None, reports.put)
     retrieval.start()
     indexer.submit(IndexCourse(7, 2, (*earlier, Document(2, "section", "Heaps", HEAP)), False))
@@ -275,7 +277,7 @@ def test_thirty_questions_can_be_cancelled_and_do_not_delay_the_safety_check(
     checks: list[SafetyResult] = []
     indexer = IndexerThread(tmp_path, encoder, lambda _: None, reranker=reranker)
     retrieval = RetrievalThread(indexer, None, reports.append)
-    safety = worker.SafetyThread(SafetyClassifier(encoder), checks.append)
+    safety = SafetyThread(SafetyClassifier(encoder), checks.append)
     for number in range(30):
         retrieval.submit(structs.replace(make_question("what is a heap"), id=bytes([number]) * 16))
     indexer.submit(IndexCourse(7, 1, (Document(2, "material", "Heaps", HEAP),), False))
@@ -318,7 +320,7 @@ def test_blocked_generation_loop_counts_as_step_time(tmp_path: Path, encoder: En
         make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60, ON_TOPIC
     )
     try:
-        until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * worker.POLL_INTERVAL_S)
+        until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * HEALTH_CHECK_INTERVAL_S)
     finally:
         released_at = time.monotonic()
         release.set()

@@ -213,9 +213,9 @@ def test_worker_over_memory_limit_is_restarted_with_backoff(
     [
         ("raise SystemExit('broken')", "failed to start"),
         (
-            "import sys; from lms_desktop.tutor import worker; "
+            "import sys; from lms_desktop.tutor.worker import process; "
             "from lms_desktop.tutor.retrieval import bert; "
-            "bert.SEARCH_MODELS_FOLDER /= 'missing'; sys.exit(worker.main([]))",
+            "bert.SEARCH_MODELS_FOLDER /= 'missing'; sys.exit(process.main([]))",
             "still downloading",
         ),
     ],

@@ -22,7 +22,9 @@ from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
-from lms_desktop.tutor.worker import IndexedCourse, RetrievalThread, without_work
+from lms_desktop.tutor.worker.answers import without_work
+from lms_desktop.tutor.worker.indexer import IndexedCourse
+from lms_desktop.tutor.worker.retrieval import RetrievalThread
 from tests.tutor.courses import make_question
 
 TEXTS = (

@@ -20,7 +20,8 @@ from lms_desktop.tutor.relevance.classifier import (
 )
 from lms_desktop.tutor.retrieval.encoder import FloatArray, load_encoder
 from lms_desktop.tutor.retrieval.reranker import load_reranker
-from lms_desktop.tutor.worker import IndexedCourse, IndexerThread, select_sources
+from lms_desktop.tutor.worker.answers import select_sources
+from lms_desktop.tutor.worker.indexer import IndexedCourse, IndexerThread
 from tests.tutor.courses import make_question
 from tests.tutor.evaluation import Course, Question, build_courses
 from tests.tutor.evaluation.distractors import distractor_document

@@ -12,7 +12,8 @@ from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
 from lms_desktop.tutor.standalone import Trial, load_trial_course
 from lms_desktop.tutor.study.help import StudyAnswer
-from lms_desktop.tutor.worker import IndexedCourse, answer_study_request
+from lms_desktop.tutor.worker.answers import answer_study_request
+from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor import pdfs
 from tests.tutor.courses import make_question
 

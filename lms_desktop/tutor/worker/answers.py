@@ -1,0 +1,207 @@
+"""Chooses the contents of an answer: its quotes, and what a language model may read and write.
+
+The retrieval thread calls these functions. They work on a snapshot of the course and send no messages.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+from msgspec.structs import replace
+
+from lms_desktop.protocol.tutor import (
+    AuthorisedQuestion,
+    RelevanceChecked,
+    RelevanceReason,
+)
+from lms_desktop.text.tracebacks import find_traceback
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.tutor.checking.requests import shows_work
+from lms_desktop.tutor.ingest.chunking import split_sentences
+from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
+from lms_desktop.tutor.llm.prompts import KEY_SENTENCE_CHARS, REWORDINGS, AnswerPlan
+from lms_desktop.tutor.relevance.classifier import (
+    classify_questions,
+)
+from lms_desktop.tutor.rephrasing import MAX_REPHRASINGS, find_alternative
+from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH
+from lms_desktop.tutor.retrieval.key_sentences import key_sentences
+from lms_desktop.tutor.retrieval.search import (
+    retrieve,
+    select_quotes,
+    source_sentence_vectors,
+)
+from lms_desktop.tutor.routing import TASK_REASONS, RoutedQuestion
+from lms_desktop.tutor.study.help import StudyAnswer, StudyHelp
+from lms_desktop.tutor.task_hints import (
+    HINT_LEVELS,
+    TaskHelp,
+    quote_task,
+)
+from lms_desktop.tutor.work_review import find_unaddressed_tasks, most_relevant_line
+from lms_desktop.tutor.worker.indexer import IndexedCourse
+
+PASTED_TASK_THRESHOLD = 0.85
+"""The cosine at which a sentence of a question counts as a copy of a sentence of an assignment."""
+
+
+def select_sources(
+    request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion, *, will_generate: bool
+) -> tuple[RelevanceChecked, tuple[QuotedPassage, ...]]:
+    """Choose the passages that answer an accepted question.
+
+    Args:
+        request: The question, with its history and any attached work.
+        course: The snapshot to search.
+        routed: The result of the relevance check, in context.
+        will_generate: Whether a language model will write the answer from the sources.
+
+    Returns:
+        The decision, with its reason updated for a hint or a draft review, and the sources. A request to
+        rephrase has none if nothing new is left.
+    """
+    if routed.rephrasings:
+        return _select_new_sources(request, course, routed, will_generate=will_generate)
+    decision, query, vector, _ = routed.classification
+    encoder = course.classifier.encoder
+    closed = {*request.closed, *request.solutions}
+    excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
+    if decision.reason == RelevanceReason.TRACEBACK:
+        hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
+        return decision, select_quotes(hits) if decision.score >= decision.threshold else ()
+    if request.attached_text and decision.reason != RelevanceReason.HINT:
+        tasks = course.tasks.get(request.assignment, ())
+        if not will_generate and (
+            unaddressed := find_unaddressed_tasks(request.attached_text, tasks, encoder)
+        ):
+            return replace(decision, reason=RelevanceReason.DRAFT), tuple(
+                map(quote_task, unaddressed[:RETRIEVAL_DEPTH])
+            )
+        if line := most_relevant_line(request.attached_text, course.index, excluded, encoder):
+            query = f"{request.text} {line[0]}"
+            vector = line[1]
+            return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
+    if decision.reason not in TASK_REASONS:
+        hits = (routed.evidence or course.router.search(request, routed.classification)).hits
+        return decision, select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
+    task_help = TaskHelp(course.index, encoder, request, routed.classification, course.tasks, routed.task)
+    if decision.reason == RelevanceReason.TASK:
+        return decision, task_help.explain()
+    reason, sources = task_help.next_hint(routed.hints_given, request.steps)
+    return replace(decision, reason=reason), sources
+
+
+def _select_new_sources(
+    request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion, *, will_generate: bool
+) -> tuple[RelevanceChecked, tuple[QuotedPassage, ...]]:
+    """Answer a request to rephrase with the next hint or passage, followed by any quote to be reworded."""
+    decision, query, vector, _ = routed.classification
+    rephrased = replace(decision, reason=RelevanceReason.REPHRASE)
+    if routed.rephrasings > MAX_REPHRASINGS:
+        return rephrased, ()
+    if decision.reason in TASK_REASONS:
+        topic = replace(request, text=query)
+        task_help = TaskHelp(
+            course.index, course.classifier.encoder, topic, routed.classification, course.tasks, routed.task
+        )
+        if decision.reason == RelevanceReason.HINT:
+            hint = task_help.next_hint(routed.hints_given, request.steps)
+            if routed.hints_given and hint == task_help.next_hint(routed.hints_given - 1, request.steps):
+                return rephrased, ()
+            reason, sources = hint
+            return replace(decision, reason=reason), sources
+        explained = " ".join(source.quote for source in task_help.explain())  # none of it is collapsed
+        alternative = find_alternative(
+            task_help.hits,
+            (),
+            (("", explained), *request.history),
+            routed.rephrasings,
+            allow_example=request.steps == len(HINT_LEVELS),
+        )
+        return rephrased, (alternative,) if alternative else ()
+    evidence = routed.evidence or course.router.search(request, routed.classification)
+    excluded = {*request.closed, *request.solutions, *course.tasks}
+    hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
+    alternative = find_alternative(hits, evidence.hits, request.history, routed.rephrasings, topic=query)
+    original = evidence.quotes[:1] if will_generate and _can_reword(routed) else ()
+    return rephrased, (alternative, *original) if alternative else original
+
+
+def _can_reword(routed: RoutedQuestion) -> bool:
+    is_about_task = routed.classification.decision.reason in TASK_REASONS
+    return not is_about_task and routed.rephrasings <= len(REWORDINGS)
+
+
+def plan_answer(routed: RoutedQuestion, reason: str, sources: Sequence[QuotedPassage]) -> AnswerPlan | None:
+    """Return what the language model should write from the result of `select_sources`, or None if nothing."""
+    if not sources or reason in HINT_LEVELS or (routed.rephrasings and not _can_reword(routed)):
+        return None
+    excerpts: tuple[str, ...] = ()
+    # Only the reranker picks key sentences reliably. Cosine similarity alone often misses the answer.
+    if routed.evidence is not None and routed.evidence.logit is not None:
+        excerpts = tuple(source.quote for source in key_sentences(routed.evidence.hits, KEY_SENTENCE_CHARS))
+    topic = routed.classification.query if routed.rephrasings else ""
+    return AnswerPlan(reason, excerpts, routed.rephrasings, topic)
+
+
+def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> StudyAnswer | None:
+    """Return a summary, review questions or other study help, or None for an ordinary question."""
+
+    def search(text: str) -> tuple[QuotedPassage, ...]:
+        question = replace(request, text=text, history=(), assignment=0, attached_text="", confirmed=False)
+        routed = course.route(question, *classify_questions([(course.classifier, question)]))
+        if routed.classification.decision.verdict is AnswerStatus.DECLINED:
+            return ()
+        return (routed.evidence or course.router.search(question, routed.classification)).quotes
+
+    hidden = frozenset((*request.closed, *request.solutions))
+    if hidden not in course.review_passages:
+        course.review_passages.clear()
+    cache = course.review_passages.setdefault(hidden, {})
+    parts = [part for part in course.outline if part.document not in hidden]
+    return StudyHelp(course.index, course.classifier.encoder, parts, search, cache).respond(request)
+
+
+def without_work(request: AuthorisedQuestion, course: IndexedCourse) -> AuthorisedQuestion:
+    """Return the request without the student's own work, for a language model to read.
+
+    Small models call wrong work correct, so attachments and earlier turns that contain work are removed. A
+    program that comes with its error message is kept, because the model needs it to explain the error.
+    """
+    history = tuple(turn for turn in request.history if not shows_work(turn[0], course.classifier))
+    has_failed = request.study is None and find_traceback(request.text, request.attached_text) is not None
+    return replace(request, history=history, attached_text=request.attached_text if has_failed else "")
+
+
+def build_grounding(
+    request: AuthorisedQuestion,
+    course: IndexedCourse,
+    routed: RoutedQuestion,
+    sources: Sequence[QuotedPassage],
+) -> GroundingChecker:
+    """Return the grounding checker for an answer that is generated from `sources`.
+
+    Its `SolutionGuard` knows the course's assignments and unreleased solutions. If the question is about an
+    assignment's task, the checker treats every sentence that `sources` do not support as a possible solution.
+    """
+    index = course.index
+    decision = routed.classification.decision
+    protected = {*course.tasks, *request.solutions}
+    is_protected = np.array([passage.document in protected for passage in index.passages], bool)
+    vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
+    vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+    question = routed.classification.query if routed.rephrasings else request.text
+    sentences = [question[start:end] for start, end in split_sentences(question)]
+    question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
+    is_about_task = (
+        decision.reason == RelevanceReason.TASK
+        or routed.asks_for_solution
+        or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
+        or bool(request.assignment and routed.rephrasings)  # the history lacks the topic's attached work
+        or bool(request.assignment and request.confirmed)  # an unclear request for a solution is borderline
+        or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
+        or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
+    )
+    guard = SolutionGuard(is_about_task, bool(request.assignment), vectors)
+    return GroundingChecker(
+        sources, course.classifier.encoder, source_sentence_vectors(index, sources), guard
+    )

@@ -1,0 +1,121 @@
+"""The thread that loads the language model and runs `llm.generation.AnswerGenerator`.
+
+Loading and generating can each take minutes. Meanwhile, the other threads keep finding quotes for students.
+"""
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from datetime import date
+from pathlib import Path
+
+from lms_desktop.errors import Text, as_text, join_texts
+from lms_desktop.protocol.tutor import (
+    AuthorisedQuestion,
+    Ready,
+    WorkerReport,
+)
+from lms_desktop.tutor.llm import loader
+from lms_desktop.tutor.llm.generation import AnswerGenerator, extractive_updates, ready_report, warm_up
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.prompts import AnswerPlan
+
+HEALTH_CHECK_INTERVAL_S = 0.5
+
+
+class GenerationThread(threading.Thread):
+    """Loads the language model and streams its answers on an event loop. Its public methods are thread-safe.
+
+    Questions wait while the model loads. If loading fails, they get extractive answers. If the engine stops
+    later, the thread raises, so that the node restarts the worker.
+    """
+
+    def __init__(self, folder: Path, report: Callable[[WorkerReport], None], notes: Text = "") -> None:
+        """Create the thread.
+
+        Args:
+            folder: The model to load; see `loader.load_model`.
+            report: Sends a report to the node.
+            notes: The worker's warnings for administrators. The `Ready` report that follows loading replaces
+                the worker's first one, so it has to repeat them.
+        """
+        super().__init__(name="generation", daemon=True)
+        self._notes = notes
+        self._folder = folder
+        self._report = report
+        self._loop = asyncio.SelectorEventLoop()
+        self._closing = threading.Event()
+        self._generator: AnswerGenerator | None = None
+        self.step_started_at: float | None = None
+        """The monotonic time at which the event loop last responded, or None while the model loads."""
+
+    @property
+    def load(self) -> tuple[int, int]:
+        """The numbers of queued and running generation requests."""
+        return self._generator.load if self._generator is not None else (0, 0)
+
+    @property
+    def tokens_per_second(self) -> int:
+        """The model's measured throughput, or 0 if it is unknown."""
+        return self._generator.tokens_per_second if self._generator is not None else 0
+
+    @property
+    def subprocess_memory(self) -> int:
+        """The resident bytes of the engine's own process, if it has one."""
+        return self._generator.backend.subprocess_memory if self._generator is not None else 0
+
+    def submit(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
+    ) -> None:
+        """Queue a question and its sources, to be answered before `deadline` (monotonic seconds)."""
+        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline, plan)
+
+    def cancel(self, request_id: bytes) -> None:
+        """Cancel a queued or running generation request."""
+        self._loop.call_soon_threadsafe(self._cancel, request_id)
+
+    def close(self) -> None:
+        """Stop the thread and the engine. Does not wait for a model that is still loading."""
+        self._closing.set()
+        if self.step_started_at is not None:
+            self.join()
+
+    def run(self) -> None:
+        with ExitStack() as stack:
+            try:
+                backend = stack.enter_context(closing(loader.load_model(self._folder)))
+                generator = AnswerGenerator(backend, self._report)
+                with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+                    runner.run(warm_up(backend))
+                self._generator = generator
+                ready = ready_report(backend, self._notes)
+            except ModelError as error:
+                ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
+            self.step_started_at = time.monotonic()
+            self._report(ready)
+            with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+                runner.run(self._watch())
+
+    async def _watch(self) -> None:
+        while not self._closing.is_set():
+            self.step_started_at = time.monotonic()
+            if self._generator is not None:
+                self._generator.check_health()
+                self._generator.keep_warm(date.today())
+            await asyncio.sleep(HEALTH_CHECK_INTERVAL_S)
+
+    def _submit(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
+    ) -> None:
+        if self._generator is not None:
+            self._generator.submit(request, grounding, deadline, plan)
+        else:
+            for update in extractive_updates(request.id, grounding.sources, plan):
+                self._report(update)
+
+    def _cancel(self, request_id: bytes) -> None:
+        if self._generator is not None:
+            self._generator.cancel(request_id)
