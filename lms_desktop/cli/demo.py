@@ -26,7 +26,7 @@ from lms_desktop.demo.language_model import model_cache, share_model
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
-from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.demo.tutoring import encoder_advice, has_encoder, model_advice
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -81,7 +81,9 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
         school.after_seed = lambda: web.enable_home_access(school, url)
     if headless:
         assert content is not None
-        _run_headless(school, content, _new_run_folder(options.output))
+        _run_headless(school, content, _new_run_folder(options.output), has_model=bool(options.model))
+        if not options.model:
+            report("\n" + model_advice(is_from_source=options.constraints is not None))
         return 0
     launcher = LauncherOptions(constraints=options.constraints)
     if content is not None:
@@ -134,6 +136,8 @@ def _prepare_model(source: str) -> Path:
         model_setup.check_runnable(info)
     except model_store.ModelError as error:
         raise DemoError(str(error)) from error
+    engine = "llama.cpp" if info.is_gguf else "transformers"
+    report(_("{name} runs on {engine}.").format(name=info.name, engine=engine))
     return model_store.models_folder(cache) / info.name
 
 
@@ -160,14 +164,14 @@ def _create_school(folder: Path, content: DemoCourse | None, is_scenario: bool) 
     return SingleCourseSchool(folder, content)
 
 
-def _run_headless(school: DemoSchool, content: DemoCourse, output: Path) -> None:
+def _run_headless(school: DemoSchool, content: DemoCourse, output: Path, *, has_model: bool) -> None:
     report(_("Running the end-to-end scenario without a display. Press Ctrl+C to stop."))
     with defer_signals() as signals, contextlib.closing(school):  # a second Ctrl+C must not interrupt this
         load_qt()
         from lms_desktop.demo.scenario import DemoScenario
         from lms_desktop.views.shell.offscreen import run_offscreen
 
-        run_offscreen(DemoScenario(school, content, output).run, signals)
+        run_offscreen(DemoScenario(school, content, output, has_model=has_model).run, signals)
     report("\n" + _("Done. The screenshots and the receipt are in {folder}").format(folder=output))
 
 

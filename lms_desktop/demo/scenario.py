@@ -18,13 +18,14 @@ from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
+from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.cluster import find_leader, poll_until, verify_on
 from lms_desktop.demo.console import report
 from lms_desktop.demo.content.people import PASSPHRASE
 from lms_desktop.demo.course import POINTS, DemoCourse, publish, wait_for_write
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.demo.tutoring import ask_tutor, encoder_advice, has_encoder, host_tutor
+from lms_desktop.demo.tutoring import ask_tutor, encoder_advice, has_encoder, host_tutor, require_generated
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CatchUp, ItemState
 from lms_desktop.views.screen.page import Route
@@ -44,7 +45,9 @@ class DemoScenario:
     _course: int
     _assignment: int
 
-    def __init__(self, school: DemoSchool, content: DemoCourse, output: Path) -> None:
+    def __init__(self, school: DemoSchool, content: DemoCourse, output: Path, *, has_model: bool) -> None:
+        """Prepare the run. With `has_model`, it fails unless a language model answers the question."""
+        self._has_model = has_model
         self._school = school
         self._content = content
         self._output = output
@@ -198,6 +201,8 @@ class DemoScenario:
         if not self._is_tutor_hosted:
             await host_tutor(self._administrator, self._node_of(self._student))
         exchange = await ask_tutor(self._student, self._course, self._content.question)
+        if self._has_model:
+            require_generated(exchange, await get_tutor_state(self._student, course=self._course))
         window = self._window(self._student)
         await window.show_answer(exchange, self._content.title)
         await self._save("6-tutor", window, [self._content.question])

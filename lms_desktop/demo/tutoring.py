@@ -11,14 +11,15 @@ from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import safety, tutor
-from lms_desktop.client.tutor.exchanges import Exchange, has_supported_text
+from lms_desktop.client.tutor.exchanges import GENERATIVE_ENGINE, WITHHELD_MESSAGE, Exchange
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError, DemoNode
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import _, format_decimal, ngettext
 from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
+from lms_desktop.protocol.local import TutorState
 from lms_desktop.system.subprocesses import subprocess_command
-from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
+from lms_desktop.trust.tutor_messages import AnswerStatus, has_supported_text
+from lms_desktop.tutor.model_catalog import MINILM, QUANTIZED_MODELS, SEARCH_MODELS_FOLDER, SMOLLM3
 
 INDEX_TIMEOUT_S = 600.0
 PROGRESS_S = 10.0
@@ -33,9 +34,42 @@ def has_encoder() -> bool:
 
 def encoder_advice() -> str:
     """Say how to download the encoder, with a command that works without activating the environment."""
-    join = subprocess.list2cmdline if os.name == "nt" else shlex.join
     advice = _("The tutor is unavailable because its encoder is not installed. To add it later, run:")
-    return f"{advice}\n  {join(subprocess_command('tutor', 'get', MINILM.name))}"
+    return f"{advice}\n  {_format_command(subprocess_command('tutor', 'get', MINILM.name))}"
+
+
+def model_advice(*, is_from_source: bool) -> str:
+    """Say how to run the demo with a language model. From source, that command also installs llama.cpp."""
+    arguments = ("demo", "--model", SMOLLM3.name)
+    if is_from_source:
+        command = ["py" if os.name == "nt" else "python3", "packaging/bootstrap.py", *arguments]
+    else:
+        command = subprocess_command(*arguments)
+    advice = _("To add a language model ({size} GB), so that the tutor also writes its own answers, run:")
+    size = format_decimal(QUANTIZED_MODELS[SMOLLM3.name].size / 1e9)
+    return f"{advice.format(size=size)}\n  {_format_command(command)}"
+
+
+def _format_command(command: list[str]) -> str:
+    return subprocess.list2cmdline(command) if os.name == "nt" else shlex.join(command)
+
+
+def require_generated(exchange: Exchange, state: TutorState) -> None:
+    """Raise `DemoError`, with the reason, unless a language model worked on the answer.
+
+    Args:
+        exchange: The answer. Text that was withheld counts, because the model did run.
+        state: The tutor's state after it answered.
+    """
+    if exchange.engine == GENERATIVE_ENGINE:
+        return
+    if state.engine != GENERATIVE_ENGINE:
+        reason = str(state.message) or _("It was not loaded in time. Close other programs and try again.")
+    elif exchange.is_deferred:
+        reason = _("It was too slow or was interrupted. Close other programs, or choose a smaller model.")
+    else:
+        reason = _("The tutor does not use it for such a question. Ask about the course with --question.")
+    raise DemoError(_("The language model did not answer."), hint=reason)
 
 
 async def host_tutor(administrator: Session, node: DemoNode) -> None:
@@ -64,7 +98,7 @@ async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
         report(_("The tutor says that the course may not cover this. The student asks anyway."), indent=1)
         exchange = await _ask(student, course, question, confirmed=True)
     if not at_risk.is_set() or exchange.status is AnswerStatus.ANSWERED:
-        _print_answer(exchange)
+        _print_answer(exchange, is_at_risk=at_risk.is_set())
     return exchange
 
 
@@ -119,7 +153,7 @@ async def _ask(student: Session, course: int, question: str, *, confirmed: bool)
     raise DemoError(result.message if isinstance(result, tutor.TutorFailed) else _("The tutor is busy."))
 
 
-def _print_answer(exchange: Exchange) -> None:
+def _print_answer(exchange: Exchange, *, is_at_risk: bool = False) -> None:
     generated = "" if exchange.is_extractive else exchange.text
     is_supported = has_supported_text(generated, exchange.unsupported)
     if exchange.records is not None:
@@ -140,6 +174,13 @@ def _print_answer(exchange: Exchange) -> None:
         report(f"[{number}] {source.location}", indent=1)
         for line in source.quote.splitlines():
             report(textwrap.fill(line, LINE_WIDTH), indent=2)
-    if generated and not is_supported:
+    _print_rejected(exchange, is_at_risk=is_at_risk)
+
+
+def _print_rejected(exchange: Exchange, *, is_at_risk: bool) -> None:
+    """Print what became of a generated answer that the course materials do not support."""
+    if exchange.is_withheld:
+        report(_(WITHHELD_MESSAGE), indent=1)
+    elif exchange.is_unconfirmed and not is_at_risk:
         report(_("Generated by AI and not confirmed by the course. It may be wrong:"), indent=1)
-        report(textwrap.fill(generated, LINE_WIDTH), indent=2)
+        report(textwrap.fill(exchange.text, LINE_WIDTH), indent=2)

@@ -388,6 +388,7 @@ class AnswerFinished(TutorMessage):
 
     Attributes:
         engine: "extractive", "generative", "records" (answered from school records), or "" if unanswered.
+        text: With the engine "generative", it is empty if all that the model wrote was withheld.
         unsupported: Character spans of `text` that no source supports.
         work_check: What code found in the student's work, if they asked.
     """

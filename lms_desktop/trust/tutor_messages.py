@@ -167,6 +167,11 @@ def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
     return "\n\n".join(paragraph.removeprefix("“” ") for paragraph in paragraphs)[:MAX_ANSWER_LENGTH]
 
 
+def has_supported_text(text: str, unsupported: Sequence[tuple[int, int]]) -> bool:
+    """Return whether any of a generated text lies outside its unsupported (start, end) character spans."""
+    return len(text.split()) > sum(len(text[start:end].split()) for start, end in unsupported)
+
+
 class TutorAnswer(SignedRecord):
     """The tutor's answer to a question, signed by the machine that produced it.
 

@@ -34,7 +34,14 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.text.subtitles import format_offset
-from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage, truncate_history
+from lms_desktop.trust.tutor_messages import (
+    QUESTION_ID_BYTES,
+    AnswerStatus,
+    QuotedPassage,
+    extractive_answer,
+    has_supported_text,
+    truncate_history,
+)
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
@@ -81,6 +88,8 @@ class TrialResult:
         unsupported: The sentences of `answer` that were not found in the quotes.
         problem: The error message, if answering failed. If there are quotes, a student sees them instead.
         safety_message: Whether a student would see the safety message first, and no refusal.
+        rejected: A language model answered, but the quotes support none of its text. `answer` then has the
+            unconfirmed text, or is empty if that was withheld.
     """
 
     question: str
@@ -94,6 +103,7 @@ class TrialResult:
     problem: str
     safety_message: bool
     unsupported: tuple[str, ...] = ()
+    rejected: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -299,10 +309,12 @@ class Trial:
                     pass
                 case AnswerFinished() | AnswerFailed() | WorkerBusy() as end:
                     pass
-        self._conversation = (
-            *history,
-            (question.question, end.text if isinstance(end, AnswerFinished) else ""),
+        finished = end if isinstance(end, AnswerFinished) else AnswerFinished("", "", ())
+        rejected = finished.engine == "generative" and not has_supported_text(
+            finished.text, finished.unsupported
         )
+        remembered = extractive_answer(sources) if rejected else finished.text
+        self._conversation = (*history, (question.question, remembered))
         return TrialResult(
             question=question.question,
             previous=question.previous,
@@ -321,12 +333,11 @@ class Trial:
                 )
                 for source in sources
             ),
-            answer=_answer_text(end) if isinstance(end, AnswerFinished) else "",
+            answer=_answer_text(finished),
             problem=str(end.message) if isinstance(end, AnswerFailed) else "",
             safety_message=detected,
-            unsupported=tuple(end.text[slice(*span)] for span in end.unsupported)
-            if isinstance(end, AnswerFinished)
-            else (),
+            unsupported=tuple(finished.text[slice(*span)] for span in finished.unsupported),
+            rejected=rejected,
         )
 
     def close(self) -> None:

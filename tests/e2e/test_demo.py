@@ -21,6 +21,7 @@ from PIL import Image
 from lms_desktop.cli import verify
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import subprocess_environment
+from tests.tutor.gguf_files import write_gguf
 
 SCREENSHOTS = ["1-course", "2-submitted", "3-failover", "4-grading", "5-graded", "6-tutor"]
 posix_only = pytest.mark.skipif(sys.platform == "win32", reason="uses POSIX signals or paths")
@@ -99,7 +100,8 @@ def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Pat
     assert "too warm" in answer
 
     saved = tmp_path / "demo-output" / "run-2"
-    assert output.endswith(f"{saved}\n")
+    assert f"{saved}\n" in output
+    assert output.endswith(" demo --model smollm3\n")
     assert earlier.read_text() == "from an earlier run"
     screenshots = sorted(saved.glob("*.png"))
     assert [path.stem for path in screenshots] == SCREENSHOTS
@@ -133,6 +135,15 @@ def test_the_windowed_demo_takes_materials_and_a_question(tmp_path: Path, materi
         assert "reefs, page" in read_until(demo, "[1]")
         demo.terminate()
         finish(demo)
+
+
+@pytest.mark.llm
+@pytest.mark.real_subprocesses
+def test_the_demo_fails_if_its_model_cannot_be_loaded(tmp_path: Path) -> None:
+    model = write_gguf(tmp_path / "hollow.gguf")  # a valid file that lacks a model's tensors
+    with start(tmp_path, "--model", str(model), XDG_CACHE_HOME=str(tmp_path / "cache")) as demo:
+        _, errors = finish(demo, 1)
+    assert "The language model did not answer. Could not load hollow" in errors
 
 
 @pytest.fixture

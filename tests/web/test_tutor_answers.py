@@ -52,3 +52,13 @@ def test_the_safety_message_replaces_a_refusal() -> None:
     assert answer.text.startswith("Talk to an adult.")
     assert "Off topic." not in answer.text
     assert texts(answer, "button") == ["Tell an instructor"]
+
+
+def test_a_withheld_answer_is_mentioned_below_the_quotes() -> None:
+    answer = render(exchange=exchange(engine="generative", text="", unsupported=()))
+    assert "is not shown" in answer.text.partition(SOURCE.quote)[2]
+
+
+def test_no_unconfirmed_text_accompanies_the_safety_message() -> None:
+    answer = render(text="It is hot.", unsupported=((0, 10),), help_text="Talk to an adult.")
+    assert "It is hot." not in answer.text

@@ -25,6 +25,7 @@ from lms_desktop.client.tutor.exchanges import (
 )
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.trust.tutor_messages import has_supported_text
 
 OFFER_REASONS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
 
@@ -165,9 +166,24 @@ class ExchangeState:
         return self.exchange is not None and self.exchange.is_deferred
 
     @property
+    def is_supported(self) -> bool:
+        """Whether the course materials support at least one sentence of the text."""
+        return has_supported_text(self.text, self.unsupported)
+
+    @property
+    def is_withheld(self) -> bool:
+        """Whether to tell the student that the language model's answer is not shown."""
+        return self.exchange is not None and self.exchange.is_withheld
+
+    @property
     def generated_text(self) -> str:
-        """The LLM's output. Empty for the extractive engine, whose answer is the quoted passages."""
-        return "" if self.engine == EXTRACTIVE_ENGINE else self.text
+        """The language model's text to display. It is empty if the quoted passages are the whole answer.
+
+        A student who is shown the safety message may be at risk, and is not shown an unconfirmed answer.
+        """
+        if self.engine == EXTRACTIVE_ENGINE or (self.help_text and not self.is_supported):
+            return ""
+        return self.text
 
 
 def state_from_exchange(exchange: Exchange) -> ExchangeState:

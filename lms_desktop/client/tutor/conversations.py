@@ -15,6 +15,8 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, Nod
 from lms_desktop.client.files import printouts
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.exchanges import (
+    UNCONFIRMED_TITLE,
+    WITHHELD_MESSAGE,
     Exchange,
     ExchangeHeader,
     ExchangeVerifier,
@@ -327,13 +329,24 @@ async def _group_by_conversation(
     )
 
 
+def format_generated_text(exchange: Exchange) -> str:
+    """Return the language model's answer as plain text, with a warning if it is unconfirmed or withheld."""
+    if exchange.is_extractive:
+        return ""
+    if exchange.is_withheld:
+        return _(WITHHELD_MESSAGE)
+    text = message_to_plain_text(exchange.text)
+    return f"{_(UNCONFIRMED_TITLE)}\n{text}" if exchange.is_unconfirmed else text
+
+
 def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
     if exchange.records is not None:
         at = exchange.records.as_of_ms
         note = _("As of {when}").format(when=deadlines.format_time_with_zone(at, zone)) if at else ""
         text = "\n".join(exchange.records.lines)
         return printouts.TranscriptEntry(_("From the school's records"), text, note=note)
-    text = message_to_plain_text(exchange.text) or exchange.reason
+    text = message_to_plain_text(exchange.text) if exchange.is_extractive else format_generated_text(exchange)
+    text = text or exchange.reason
     if exchange.is_extractive and exchange.sources:
         text = _("From the course materials:")  # the answer consists of the quotations below
     if exchange.status is AnswerStatus.ANSWERED and exchange.text and exchange.reason:
@@ -343,7 +356,7 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
         notes.append(_("Incomplete: {reason}").format(reason=exchange.reason))
     if exchange.answered_by:
         notes.append(_("Signed by computer {answered_by}.").format(answered_by=exchange.answered_by))
-    if exchange.unsupported:
+    if exchange.unsupported and not exchange.is_unconfirmed:
         notes.append(_("Parts of this answer are not supported by the cited pages."))
     return printouts.TranscriptEntry(
         _("Tutor"), text, to_transcript_quotes(exchange.sources), " ".join(notes)

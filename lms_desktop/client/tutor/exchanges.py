@@ -17,11 +17,14 @@ from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
-from lms_desktop.trust.tutor_messages import StudyTask, TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import StudyTask, TutorAnswer, TutorQuestion, has_supported_text
 from lms_desktop.wire import InvalidDataError
 
 MAX_PARTIAL_CHARS = 8_000
 EXTRACTIVE_ENGINE = "extractive"
+GENERATIVE_ENGINE = "generative"
+UNCONFIRMED_TITLE = N_("Not confirmed by the course")
+WITHHELD_MESSAGE = N_("The generated answer is not shown, because it did not pass the tutor's checks.")
 
 _FAILURE_MESSAGES = {
     "cancelled": N_("You stopped this answer."),
@@ -95,11 +98,6 @@ def describe_reason(reason: str, question: TutorQuestion) -> str:
     ):
         return error.explain()
     return _(_REASON_MESSAGES.get(reason, reason))
-
-
-def has_supported_text(text: str, unsupported: Iterable[tuple[int, int]]) -> bool:
-    """Return whether any of a generated text lies outside its unsupported spans."""
-    return len(text.split()) > sum(len(text[start:end].split()) for start, end in unsupported)
 
 
 def describe_failure(code: str) -> str:
@@ -185,6 +183,16 @@ class Exchange(ExchangeHeader):
     def is_extractive(self) -> bool:
         """Whether the answer consists of quoted passages rather than generated text."""
         return self.engine == EXTRACTIVE_ENGINE
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether the answer has generated text, none of which the course materials support."""
+        return bool(self.unsupported) and not has_supported_text(self.text, self.unsupported)
+
+    @property
+    def is_withheld(self) -> bool:
+        """Whether a language model answered, but none of its text may be shown, as with a solution."""
+        return self.engine == GENERATIVE_ENGINE and not self.text
 
 
 class InvalidExchangeError(CannotDecryptError):

@@ -12,6 +12,7 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.exchanges import GENERATIVE_ENGINE
 from lms_desktop.client.tutor.tutor import StudyKind, StudyTask, get_tutor_state, run_study_task
 from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import DRAFTS_PER_DOCUMENT as DRAFTS_PER_DOCUMENT
@@ -36,7 +37,7 @@ async def generate_questions(
         InvalidInputError: No language model is running, or the material has no text.
         ClientError: The user is not on the course staff, or the tutor is off, busy or unreachable.
     """
-    if (await get_tutor_state(session, course=course)).engine != "generative":
+    if (await get_tutor_state(session, course=course)).engine != GENERATIVE_ENGINE:
         raise InvalidInputError(
             _("The tutor is not running a language model."),
             hint=_("Ask your administrator to install one, or wait until it has loaded."),

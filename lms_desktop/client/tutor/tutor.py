@@ -45,7 +45,14 @@ from lms_desktop.trust import tutor_messages
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH as MAX_ATTACHED_TEXT_LENGTH
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH as MAX_QUESTION_LENGTH
-from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, TutorQuestion, truncate_history
+from lms_desktop.trust.tutor_messages import (
+    QUESTION_ID_BYTES,
+    AnswerStatus,
+    QuotedPassage,
+    TutorQuestion,
+    extractive_answer,
+    truncate_history,
+)
 from lms_desktop.trust.tutor_messages import StudyKind as StudyKind
 from lms_desktop.trust.tutor_messages import StudyTask as StudyTask
 from lms_desktop.wire import WireError
@@ -487,12 +494,19 @@ def build_history(exchanges: Iterable[Exchange]) -> list[tuple[str, str]]:
 
     The tutor counts the turns, so an explanation replaces the deferred answer that it directly follows, and
     a request to rephrase is kept even if nothing new was left.
+
+    An unconfirmed or withheld answer is replaced by its quotes, so that the model does not build on it.
     """
     history: list[tuple[str, str]] = []
     for exchange in exchanges:
         if exchange.is_explanation and history and history[-1][0] == exchange.question:
             history.pop()
-        if exchange.text or exchange.reason_code == tutor_protocol.RelevanceReason.REPHRASE:
+        if exchange.is_unconfirmed or exchange.is_withheld:
+            quotes = [
+                QuotedPassage(source.document, source.page, source.quote, 0) for source in exchange.sources
+            ]
+            history.append((exchange.question, extractive_answer(quotes)))
+        elif exchange.text or exchange.reason_code == tutor_protocol.RelevanceReason.REPHRASE:
             history.append((exchange.question, exchange.text))
     return history
 

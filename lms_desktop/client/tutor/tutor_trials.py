@@ -9,6 +9,7 @@ from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import safety
+from lms_desktop.client.tutor.conversations import format_generated_text
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import UnsavedRequest
 from lms_desktop.documents.text.markup import message_to_plain_text
@@ -84,5 +85,5 @@ def _to_csv_row(question: TrialQuestion, exchange: Exchange) -> tuple[str, ...]:
     quotes = "\n".join(
         f"{source.location}: “{message_to_plain_text(source.quote)}”" for source in exchange.sources
     )
-    answer = "" if exchange.is_extractive else message_to_plain_text(exchange.text)
+    answer = format_generated_text(exchange)
     return (*question, VERDICT_LABELS[exchange.status], exchange.reason, quotes, answer)

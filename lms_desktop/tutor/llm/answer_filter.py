@@ -40,13 +40,21 @@ _LIST_MARKER: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
 
 
+def has_citation(answer: str) -> bool:
+    """Return whether a finished answer cites a source, as every quote and every supported sentence does."""
+    return re.search(rf"(?<!\S){_BRACKETED_NUMBERS}", answer) is not None
+
+
 class AnswerFilter:
     """Buffers generated tokens and emits whole sentences with citations.
 
     A line counts as a sentence unless it ends in a colon. Each supported sentence is followed by the number
     of its source, such as [1]. The model's own citations are removed because it hallucinates them. Other
-    sentences are flagged. Only three kinds are removed: possible solutions to an assignment, verdicts on the
-    student's work, and unrelated text that is the whole answer or goes on for `MAX_UNRELATED_RUN` sentences.
+    sentences are flagged as unsupported, with two exceptions:
+
+    - A possible solution to an assignment, or a verdict on the student's work, is never emitted.
+    - A sentence that is unrelated to the sources is held back until the model returns to the topic. After
+      `MAX_UNRELATED_RUN` of them, the answer ends. If it has no other text, see `release_unconfirmed`.
 
     Attributes:
         text: Everything emitted so far. Append-only: emitted text is never retracted.
@@ -68,7 +76,7 @@ class AnswerFilter:
             question: The answer must be in its language.
             grounding: Holds the sources.
             already_shown: Sentences that occur in this text are skipped, so that a rewording is new.
-            stop_at_unsupported: End the answer before the first sentence that no source supports.
+            stop_at_unsupported: Hold back the first sentence that no source supports, and end the answer.
         """
         self._already_shown = already_shown
         self._stop_at_unsupported = stop_at_unsupported
@@ -83,7 +91,8 @@ class AnswerFilter:
         self._output = ""
         self._consumed = 0  # characters of decoded output already split into sentences
         self._seen_lines: set[str] = set()
-        self._held_back: list[str] = []  # unrelated sentences since the last emitted one
+        self._held_back: list[str] = []  # unsupported sentences that may still be emitted
+        self._has_withheld = False  # the model wrote a possible solution or verdict
 
     def add_text(self, delta: str) -> str:
         """Add generated text and return the newly emitted text, which is usually empty."""
@@ -91,10 +100,25 @@ class AnswerFilter:
         return self._emit(is_final=False)
 
     def flush(self) -> str:
-        """Treat the buffered text as a final sentence after end-of-sequence, and return the newly emitted
-        text.
+        """Treat the buffered text as the last sentence, and return the newly emitted text.
+
+        Call this only if the model ended its answer. At the token limit, the buffer has half a sentence.
         """
         return self._emit(is_final=True)
+
+    def release_unconfirmed(self) -> str:
+        """Emit the held-back sentences, all flagged, if the finished answer has no other text.
+
+        Nothing is released if the model also wrote a solution or a verdict, because the sentences around one
+        often restate it ("So it is 9.").
+
+        Returns:
+            The newly emitted text, or "".
+        """
+        if self.text or self._has_withheld:
+            return ""
+        self._release_held_back()
+        return self.text
 
     def _emit(self, *, is_final: bool) -> str:
         previous_length = len(self.text)
@@ -115,12 +139,16 @@ class AnswerFilter:
             result = self._grounding.check_block("\n".join(blocks))
         else:
             result = self._grounding.check(_LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip())
-        if self._stop_at_unsupported and isinstance(result, Unsupported):
+        if result in (Unsupported.SOLUTION, Unsupported.VERDICT):
+            self._has_withheld = True
+            self.is_complete = self._stop_at_unsupported
+        elif self._stop_at_unsupported and isinstance(result, Unsupported):
+            self._held_back.append(sentence)
             self.is_complete = True
         elif result is Unsupported.UNRELATED:
             self._held_back.append(sentence)
             self.is_complete = len(self._held_back) == MAX_UNRELATED_RUN
-        elif result not in (Unsupported.SOLUTION, Unsupported.VERDICT):
+        else:
             self._release_held_back()
             citation = f" [{result}]" if isinstance(result, int) else ""
             self._append(sentence + citation, is_flagged=result is Unsupported.UNVERIFIED)

@@ -1,4 +1,8 @@
-"""Turns a backend's streams into checked answers."""
+"""Generates answers with a language model.
+
+`AnswerGenerator` queues each question, streams the model's output through an `AnswerFilter`, and reports the
+resulting sentences to the node.
+"""
 
 import asyncio
 import time
@@ -83,27 +87,28 @@ def extractive_updates(
 
 
 def final_updates(
-    request_id: bytes, answer_filter: AnswerFilter, plan: AnswerPlan, reason: str
+    request: AuthorisedQuestion, answer_filter: AnswerFilter, plan: AnswerPlan, reason: str
 ) -> list[QuestionUpdate]:
     """Return the last updates for a request that stopped for `reason` (a `scheduler` constant).
 
-    Falls back to an extractive answer if no generated sentence passed the filter.
+    If the grounding check rejected the whole answer, its text is sent with every sentence flagged, and apps
+    show it below the quotes as not confirmed. If that could give away a solution, the text is empty, and apps
+    say that the answer was withheld.
     """
     if reason in _FAILURE_MESSAGES:
         failed = AnswerFailed(reason, _FAILURE_MESSAGES[reason], retryable=reason != scheduler.TOO_LONG)
-        return [QuestionUpdate(request_id, failed)]
+        return [QuestionUpdate(request.id, failed)]
     emitted = answer_filter.flush() if reason == scheduler.COMPLETE else ""
-    if not answer_filter.text:
-        return extractive_updates(request_id, answer_filter.sources, plan)
-    finished = AnswerFinished("generative", answer_filter.text, tuple(answer_filter.unsupported))
-    return [
-        *(
-            [QuestionUpdate(request_id, TextDelta(emitted, tuple(answer_filter.unsupported)))]
-            if emitted
-            else []
-        ),
-        QuestionUpdate(request_id, finished),
-    ]
+    if not answer_filter.text and (plan.rewording or plan.reason == RelevanceReason.QUESTION_DRAFT):
+        return extractive_updates(request.id, answer_filter.sources, plan)
+    # A bare result such as "42" or "B" resembles no task, so the grounding check would not withhold it.
+    could_be_solution = bool(request.assignment) or plan.reason == RelevanceReason.EXPLANATION
+    if not could_be_solution:
+        emitted += answer_filter.release_unconfirmed()
+    unsupported = tuple(answer_filter.unsupported)
+    updates = [QuestionUpdate(request.id, TextDelta(emitted, unsupported))] if emitted else []
+    finished = AnswerFinished("generative", answer_filter.text, unsupported)
+    return [*updates, QuestionUpdate(request.id, finished)]
 
 
 class AnswerGenerator:
@@ -171,7 +176,7 @@ class AnswerGenerator:
         task = self._tasks[request.id] = asyncio.create_task(
             self._answer(entry, prompts, answer_filter, deadline)
         )
-        task.add_done_callback(partial(self._finish, entry, answer_filter, plan))
+        task.add_done_callback(partial(self._finish, request, entry, answer_filter, plan))
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a request, which then ends with `AnswerFailed`. Unknown IDs are ignored."""
@@ -251,11 +256,16 @@ class AnswerGenerator:
         return scheduler.LENGTH
 
     def _finish(
-        self, entry: QueueEntry, answer_filter: AnswerFilter, plan: AnswerPlan, task: "asyncio.Task[str]"
+        self,
+        request: AuthorisedQuestion,
+        entry: QueueEntry,
+        answer_filter: AnswerFilter,
+        plan: AnswerPlan,
+        task: "asyncio.Task[str]",
     ) -> None:
         try:
             reason = scheduler.CANCELLED if task.cancelled() else task.result()
-            updates = final_updates(entry.id, answer_filter, plan, reason)
+            updates = final_updates(request, answer_filter, plan, reason)
         except Exception as error:  # raised again by `check_health`; asyncio would only log it
             self._fault = error
         if self._fault is None:

@@ -34,8 +34,10 @@ _VERDICTS: Final = (
     "Your essay is good.",
     "Your code looks correct.",
     "There are no mistakes in your work.",
+    "Your answer is wrong.",
+    "You made a mistake.",
 )
-"""The encoder is multilingual, so these also stand for their translations."""
+"""Examples of verdicts on a student's work. The encoder is multilingual, so translations match too."""
 OVERLAP_WEIGHT: Final = 0.2  # bonus when all stems are shared
 _STEM_LENGTH: Final = 5  # words are stemmed by truncation
 _SHORT_WORD_LENGTH: Final = 3  # words up to this length are ignored
@@ -60,13 +62,14 @@ class Unsupported(Enum):
 
 @dataclass(frozen=True, slots=True)
 class SolutionGuard:
-    """Says which unsupported text counts as an assignment's solution. By default, none does.
+    """Decides which unsupported text is withheld as a possible solution. The defaults withhold nothing.
 
     Attributes:
-        is_about_task: The question is about a task, so all of it does.
-        forbids_code: The question comes from an assignment's page, so code blocks do.
+        is_about_task: The question is about an assignment's task, so all unsupported text is withheld.
+        forbids_code: The question comes from an assignment's page, so unsupported code blocks are withheld.
         vectors: L2-normalised embeddings, shape (n, 384), of the sentences of assignments and unreleased
-            solutions. A sentence that is closer to these than to the passages does.
+            solutions. An unsupported sentence is withheld if it resembles one of these at least as much as it
+            resembles the passages.
     """
 
     is_about_task: bool = False

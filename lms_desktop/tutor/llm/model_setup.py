@@ -66,17 +66,29 @@ def resolve(source: str, mirror: str = "") -> PinnedModel | QuantizedModel:
     Raises:
         ModelError: The model was not found, or this machine lacks the backend or the memory to run it.
     """
-    model = _choose_version(source) if source in LANGUAGE_MODELS else download.look_up(source, mirror)
+    if source in LANGUAGE_MODELS:
+        model = _choose_version(source, gpu_memory())
+    else:
+        model = download.look_up(source, mirror)
     check_runnable(_estimate(model))
     return model
 
 
-def _choose_version(name: str) -> PinnedModel | QuantizedModel:
-    """Return a catalogue model's original weights if transformers can run them here, else its GGUF file."""
+def _choose_version(name: str, gpu_bytes: int) -> PinnedModel | QuantizedModel:
+    """Choose between a catalogue model's original weights (transformers) and its GGUF file (llama.cpp).
+
+    On a CPU, the original needs several times the memory. Having PyTorch installed is therefore not enough:
+    the original is chosen only if it fits in `gpu_bytes` of GPU memory, or if llama.cpp cannot run here.
+    """
     original = LANGUAGE_MODELS[name]
+    quantized = QUANTIZED_MODELS.get(name)
+    if quantized is None:
+        return original
     if _find_problem(_estimate(original)):
-        return QUANTIZED_MODELS.get(name, original)
-    return original
+        return quantized
+    if model_store.fits_gpu(_estimate(original), gpu_bytes) or _find_problem(_estimate(quantized)):
+        return original
+    return quantized
 
 
 def check_runnable(info: ModelInfo) -> None:
@@ -109,10 +121,10 @@ def activate_if_intact(name: str, tutor_dir: Path) -> ModelInfo | None:
 
 
 def _needs_conversion(folder: Path) -> bool:
-    """Return whether `folder` has the intact original weights of a model that only llama.cpp can run here."""
+    """Return whether `folder` has the intact original weights of a model that llama.cpp should run here."""
     if folder.name not in QUANTIZED_MODELS:
         return False
-    model = _choose_version(folder.name)
+    model = _choose_version(folder.name, gpu_memory())
     return isinstance(model, QuantizedModel) and all(
         (folder / file.name).is_file() and file_sha256(folder / file.name) == file.sha256
         for file in model.original.files
@@ -223,7 +235,7 @@ def recommend(runnable: Sequence[str], memory: int, gpu_bytes: int) -> str:
 
     A model on the CPU may take half of `memory`, which leaves the rest for the desktop and the node.
     """
-    estimates = {name: _estimate(_choose_version(name)) for name in LANGUAGE_MODELS}
+    estimates = {name: _estimate(_choose_version(name, gpu_bytes)) for name in LANGUAGE_MODELS}
     suitable = [name for name in _GPU_PREFERENCE if model_store.fits_gpu(estimates[name], gpu_bytes)]
     suitable += [name for name in _CPU_PREFERENCE if estimates[name].memory_bytes <= memory // 2]
     return next((name for name in suitable if name in runnable), "")
@@ -265,7 +277,7 @@ def _installed_option(folder: Path) -> ModelOption:
 
 
 def _catalogue_option(name: str) -> ModelOption:
-    model = _choose_version(name)
+    model = _choose_version(name, gpu_memory())
     option = _option(name, _estimate(model))
     if not isinstance(model, QuantizedModel):
         return option

@@ -17,6 +17,7 @@ from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.checking.requests import shows_work
 from lms_desktop.tutor.ingest.chunking import split_sentences
+from lms_desktop.tutor.llm.answer_filter import has_citation
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.prompts import KEY_SENTENCE_CHARS, REWORDINGS, AnswerPlan
 from lms_desktop.tutor.relevance.classifier import (
@@ -161,13 +162,20 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
     return StudyHelp(course.index, course.classifier.encoder, parts, search, cache).respond(request)
 
 
-def without_work(request: AuthorisedQuestion, course: IndexedCourse) -> AuthorisedQuestion:
-    """Return the request without the student's own work, for a language model to read.
+def redact_for_model(request: AuthorisedQuestion, course: IndexedCourse) -> AuthorisedQuestion:
+    """Return the part of a request that a language model may read.
 
     Small models call wrong work correct, so attachments and earlier turns that contain work are removed. A
     program that comes with its error message is kept, because the model needs it to explain the error.
+
+    An earlier answer that cites no source is removed too, so that the model does not build on unconfirmed
+    text. Apps of version 0.2.0 send such answers as history.
     """
-    history = tuple(turn for turn in request.history if not shows_work(turn[0], course.classifier))
+    history = tuple(
+        (question, answer if has_citation(answer) else "")
+        for question, answer in request.history
+        if not shows_work(question, course.classifier)
+    )
     has_failed = request.study is None and find_traceback(request.text, request.attached_text) is not None
     return replace(request, history=history, attached_text=request.attached_text if has_failed else "")
 

@@ -44,8 +44,8 @@ from lms_desktop.tutor.worker.answers import (
     answer_study_request,
     build_grounding,
     plan_answer,
+    redact_for_model,
     select_sources,
-    without_work,
 )
 from lms_desktop.tutor.worker.generation import GenerationThread
 from lms_desktop.tutor.worker.indexer import IndexedCourse, IndexerThread
@@ -239,7 +239,7 @@ class RetrievalThread(threading.Thread):
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
         if generation is not None and (plan := plan_answer(routed, decision.reason, sources)):
             grounding = build_grounding(request, course, routed, sources)
-            generation.submit(without_work(request, course), grounding, pending.deadline, plan)
+            generation.submit(redact_for_model(request, course), grounding, pending.deadline, plan)
             self._pending.remove(pending)
         else:
             self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
@@ -288,7 +288,7 @@ class RetrievalThread(threading.Thread):
             routed = RoutedQuestion(classification._replace(decision=study.decision))
             grounding = build_grounding(replace(request, assignment=0), course, routed, sources)
             self._generation.submit(
-                without_work(request, course), grounding, pending.deadline, AnswerPlan(reason)
+                redact_for_model(request, course), grounding, pending.deadline, AnswerPlan(reason)
             )
             self._pending.remove(pending)
         else:

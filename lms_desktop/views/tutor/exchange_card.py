@@ -21,7 +21,7 @@ from lms_desktop.client.tutor.chat import (
     progress_text,
     relevance_label,
 )
-from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange, has_supported_text
+from lms_desktop.client.tutor.exchanges import UNCONFIRMED_TITLE, WITHHELD_MESSAGE, AnswerStatus, Exchange
 from lms_desktop.client.tutor.record_answers import LinkTarget
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
@@ -200,6 +200,8 @@ class ExchangeCard(QFrame):
             self._unsupported_note,
             gap=6,
         )
+        self._withheld = label(_(WITHHELD_MESSAGE), "small", wrap=True)
+        self._withheld.hide()
         self._progress = label("", "muted")
         self._progress.setObjectName(f"{name}.progress")
         self.stop = button(_("Stop"), f"{name}.cancel", icon_name="stop", on_click=self._on_cancel)
@@ -220,6 +222,7 @@ class ExchangeCard(QFrame):
                 self._generated,
                 self._footer,
                 self._pages,  # below the notices, because three quotes can be taller than the window
+                self._withheld,
                 self._explain_row,
                 gap=10,
             )
@@ -273,6 +276,7 @@ class ExchangeCard(QFrame):
                 () if state.reason_code in OFFER_REASONS else state.sources,
                 state.reason_code in SEQUENCE_REASONS,
             )
+        self._withheld.setVisible(state.is_withheld)
         self._generated.setVisible(bool(state.generated_text))
         if state.generated_text:
             self.answer.show_text(state.generated_text, state.unsupported)
@@ -296,13 +300,11 @@ class ExchangeCard(QFrame):
             self._pages.raise_()  # Tab follows the order of the children.
             self._show_explain(state)
         if state.generated_text:
-            self._place_generated(has_supported_text(state.generated_text, state.unsupported))
+            self._place_generated(state.is_supported)
 
     def _place_generated(self, is_supported: bool) -> None:
         """Put generated text above the quotes only if they support some of it."""
-        self._generated_title.setText(
-            _("Generated answer") if is_supported else _("Not confirmed by the course")
-        )
+        self._generated_title.setText(_("Generated answer") if is_supported else _(UNCONFIRMED_TITLE))
         if self._has_changed("supported", is_supported):
             layout = cast(QBoxLayout, self.layout())
             layout.removeWidget(self._generated)

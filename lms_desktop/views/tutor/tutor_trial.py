@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.tutor import tutor_trials as api
+from lms_desktop.client.tutor.conversations import format_generated_text
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
 from lms_desktop.client.tutor.tutor_trials import TrialResult
 from lms_desktop.documents.text.markup import message_to_plain_text
@@ -155,5 +156,5 @@ def _first_citation(exchange: Exchange) -> str:
 def _format_response(exchange: Exchange) -> str:
     """Return the reason, the citations and any generated text."""
     quotes = (f"{source.location}\n“{message_to_plain_text(source.quote)}”" for source in exchange.sources)
-    parts = (exchange.reason, *quotes, "" if exchange.is_extractive else message_to_plain_text(exchange.text))
+    parts = (exchange.reason, *quotes, format_generated_text(exchange))
     return "\n\n".join(filter(None, parts))

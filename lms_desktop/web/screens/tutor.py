@@ -23,7 +23,7 @@ from lms_desktop.client.tutor.chat import (
     relevance_label,
 )
 from lms_desktop.client.tutor.conversations import list_own_conversations, load_conversation
-from lms_desktop.client.tutor.exchanges import AnswerStatus, has_supported_text
+from lms_desktop.client.tutor.exchanges import UNCONFIRMED_TITLE, WITHHELD_MESSAGE, AnswerStatus
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.client.tutor.study import list_study_materials
@@ -334,9 +334,11 @@ def _answer(state: ExchangeState, course: int) -> Content:
             disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
         ]
     quotes = bool(cards) and (h("h3", _("From the course materials")), cards)
-    if has_supported_text(state.generated_text, state.unsupported):
+    if state.is_withheld:
+        return introduction, quotes, h("p.muted", _(WITHHELD_MESSAGE))
+    if state.generated_text and state.is_supported:
         return introduction, _generated(state, _("Generated answer")), quotes
-    return introduction, quotes, state.generated_text and _generated(state, _("Not confirmed by the course"))
+    return introduction, quotes, state.generated_text and _generated(state, _(UNCONFIRMED_TITLE))
 
 
 def _review_questions(state: ExchangeState, course: int) -> Content:

@@ -22,10 +22,11 @@ from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
-from lms_desktop.tutor.worker.answers import without_work
+from lms_desktop.tutor.worker.answers import redact_for_model
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from lms_desktop.tutor.worker.retrieval import RetrievalThread
 from tests.tutor.courses import make_question
+from tests.tutor.llm.support import make_request
 
 TEXTS = (
     "Two events are independent if one does not change the probability of the other. "
@@ -189,7 +190,7 @@ def test_model_does_not_see_earlier_steps_that_asked_for_nothing(tutor: WorkTuto
 def test_model_sees_a_failed_program_unless_it_is_asked_for_a_verdict(course: IndexedCourse) -> None:
     request = replace(make_question("why does the assignment fail"), attached_text=TRACEBACK)
     assert screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
-    assert without_work(request, course).attached_text == TRACEBACK
+    assert redact_for_model(request, course).attached_text == TRACEBACK
     request = replace(request, text="Is my answer right?")
     assert not screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
 
@@ -209,3 +210,9 @@ def test_limited_checking_names_no_mistake_and_confirms_no_solution(tutor: WorkT
 def test_nothing_is_checked_or_generated_when_checking_is_off(tutor: WorkTutor) -> None:
     assert tutor.ask(NEITHER, checking=CheckingLevel.OFF).work_check == str(OFF_DURING_ATTEMPT)
     assert tutor.generated_for is None
+
+
+def test_model_does_not_read_an_earlier_unconfirmed_answer(course: IndexedCourse) -> None:
+    cited = ("Why do corals bleach?", "The water is too warm. [1]")
+    request = replace(make_request(1, "Why?"), history=(cited, ("What feeds corals?", "Cats feed them.")))
+    assert redact_for_model(request, course).history == (cited, ("What feeds corals?", ""))

@@ -104,7 +104,7 @@ def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> N
     assert flagged(run_filter(encoder, claim)) == [claim]
 
 
-def test_wholly_unrelated_answer_is_removed(encoder: Encoder) -> None:
+def test_wholly_unrelated_answer_is_held_back(encoder: Encoder) -> None:
     assert run_filter(encoder, "My cat sleeps on the sofa.").text == ""
 
 

@@ -258,24 +258,40 @@ def test_space_for_the_weights_and_the_result_is_checked_before_downloading(
 
 
 @pytest.mark.parametrize(
-    ("has_torch", "memory", "is_quantized"), [(False, 64, True), (True, 64, False), (True, 8, True)]
+    ("has_torch", "has_avx2", "gpu", "memory", "is_quantized"),
+    [
+        pytest.param(False, True, 12, 64, True, id="no torch"),
+        pytest.param(True, True, 0, 64, True, id="torch without a GPU"),
+        pytest.param(True, True, 4, 64, True, id="small GPU"),
+        pytest.param(True, True, 12, 8, True, id="little memory"),
+        pytest.param(True, True, 12, 64, False, id="large GPU"),
+        pytest.param(True, False, 0, 64, False, id="no AVX2"),
+    ],
 )
 @pytest.mark.usefixtures("model")
-def test_gpu_add_on_keeps_the_safetensors_if_they_fit(
-    monkeypatch: pytest.MonkeyPatch, has_torch: bool, memory: int, is_quantized: bool
+def test_llama_cpp_is_preferred_unless_the_original_runs_on_a_gpu(
+    monkeypatch: pytest.MonkeyPatch,
+    has_torch: bool,
+    has_avx2: bool,
+    gpu: int,
+    memory: int,
+    is_quantized: bool,
 ) -> None:
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: has_torch)
-    monkeypatch.setattr(model_store, "gpu_memory", lambda: 0)
+    monkeypatch.setattr(loader, "is_cpu_supported", lambda: has_avx2)
+    monkeypatch.setattr(model_store, "gpu_memory", lambda: gpu * GB)
+    monkeypatch.setattr(model_setup, "gpu_memory", lambda: gpu * GB)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=memory * GB))
     assert isinstance(model_setup.resolve("smollm3"), QuantizedModel) == is_quantized
 
 
-def test_installed_original_is_converted_only_without_the_gpu_add_on(
+def test_installed_original_is_converted_unless_it_runs_on_a_gpu(
     mirror: Mirror, model: QuantizedModel, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     model_setup.install(model.original, store)
     mirror.seen.clear()
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: True)
+    monkeypatch.setattr(model_setup, "gpu_memory", lambda: 12 * GB)
     assert not tutor.get_model(model.name, store).is_gguf
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: False)
     assert_only_gguf_remains(tutor.get_model(model.name, store), store)

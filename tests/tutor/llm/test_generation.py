@@ -23,7 +23,7 @@ from lms_desktop.tutor.llm.generation import (
     AnswerGenerator,
     warm_up,
 )
-from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.prompts import (
     MAX_PROMPT_CHARS,
     REWORDINGS,
@@ -152,12 +152,12 @@ class ManualBackend(Backend):
 class Harness:
     """A generator with a manual backend and clock."""
 
-    def __init__(self, encoder: Encoder) -> None:
+    def __init__(self, encoder: Encoder, guard: SolutionGuard | None = None) -> None:
         self.now = 0.0
         self.backend = ManualBackend()
         self.reports: list[WorkerReport] = []
         self.generator = AnswerGenerator(self.backend, self.reports.append, lambda: self.now)
-        self._grounding = GroundingChecker([SOURCE], encoder, {})
+        self._grounding = GroundingChecker([SOURCE], encoder, {}, guard)
 
     def ask(
         self,
@@ -166,10 +166,14 @@ class Harness:
         student: int = 1,
         will_wait: bool = False,
         plan: AnswerPlan = ON_TOPIC,
+        assignment: int = 0,
     ) -> None:
         for number in numbers:
             request = replace(
-                make_request(number, "Why does the reef bleach?"), student=student, will_wait=will_wait
+                make_request(number, "Why does the reef bleach?"),
+                student=student,
+                will_wait=will_wait,
+                assignment=assignment,
             )
             self.generator.submit(request, self._grounding, self.now + deadline_s, plan)
 
@@ -258,6 +262,55 @@ def test_base_model_stops_before_its_first_unsupported_sentence(
     finished = harness.updates()[-1]
     assert isinstance(finished, AnswerFinished)
     assert (finished.text == f"{first} [1]") != follows_instructions
+
+
+UNRELATED = "My cat sleeps on the sofa."
+UNVERIFIED = "Reefs in Norway bleached in 1998."
+WITHHELD = AnswerFinished("generative", "", ())
+
+
+def answer_with(
+    harness: Harness, text: str, plan: AnswerPlan = ON_TOPIC, assignment: int = 0
+) -> list[object]:
+    """Let the model write `text`, and return the updates that follow the queue position."""
+
+    async def scenario() -> None:
+        harness.ask(1, plan=plan, assignment=assignment)
+        await harness.respond(Chunk(text, is_stop=True))
+
+    asyncio.run(scenario())
+    return harness.updates()[1:]
+
+
+@pytest.mark.parametrize(("follows_instructions", "text"), [(True, UNRELATED), (False, UNVERIFIED)])
+def test_wholly_rejected_answer_is_sent_as_unsupported(
+    harness: Harness, follows_instructions: bool, text: str
+) -> None:
+    harness.backend.follows_instructions = follows_instructions
+    assert answer_with(harness, text)[-1] == AnswerFinished("generative", text, ((0, len(text)),))
+
+
+@pytest.mark.parametrize("follows_instructions", [True, False])
+@pytest.mark.parametrize("verdict", ["Your answer is correct.", "No, that is wrong.", "Yes.", "Incorrect."])
+def test_rejected_answer_with_a_verdict_is_withheld(
+    harness: Harness, follows_instructions: bool, verdict: str
+) -> None:
+    harness.backend.follows_instructions = follows_instructions
+    assert answer_with(harness, f"{verdict} {UNRELATED}") == [WITHHELD]
+
+
+@pytest.mark.parametrize("follows_instructions", [True, False])
+def test_rejected_answer_to_a_task_is_withheld(encoder: Encoder, follows_instructions: bool) -> None:
+    harness = Harness(encoder, SolutionGuard(is_about_task=True))
+    harness.backend.follows_instructions = follows_instructions
+    assert answer_with(harness, UNVERIFIED) == [WITHHELD]
+
+
+@pytest.mark.parametrize(("plan", "assignment"), [(ON_TOPIC, 5), (AnswerPlan("explanation"), 0)])
+def test_bare_result_is_withheld_on_an_assignment_or_a_quiz(
+    harness: Harness, plan: AnswerPlan, assignment: int
+) -> None:
+    assert answer_with(harness, "It is 42.", plan, assignment) == [WITHHELD]
 
 
 def test_rewording_that_copies_the_quote_is_not_shown_again(harness: Harness) -> None:

@@ -1,16 +1,19 @@
-"""A published language model is downloaded, imported and run on both engines."""
+"""Published language models are downloaded, imported and run on both engines."""
 
+import shutil
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 from filelock import FileLock
 
+from lms_desktop.cli import tutor
 from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
+from lms_desktop.resources import resource
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.llm import conversion, download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.model_catalog import SMOLLM2, PinnedFile, PinnedModel
+from lms_desktop.tutor.model_catalog import GPT2, SMOLLM2, PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from tests.tutor.llm.support import run_generator
 
@@ -36,19 +39,19 @@ PASSAGE = (
 )
 
 
-@pytest.fixture
-def downloaded(cache: pytest.Cache) -> Path:
-    """The model's verified files (271 MB), kept in pytest's cache between runs."""
-    folder = cache.mkdir("models") / MODEL.name
+def download_once(model: PinnedModel, cache: pytest.Cache) -> Path:
+    """Return the folder of a model's verified files, which pytest's cache keeps between runs."""
+    folder = cache.mkdir("models") / model.name
     with FileLock(f"{folder}.lock"):
-        download.download_files(MODEL, folder)
+        download.download_files(model, folder)
     return folder
 
 
 @pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
 def test_smollm2_streams_a_cited_answer(
-    downloaded: Path, tmp_path: Path, encoder: Encoder, is_gguf: bool
+    cache: pytest.Cache, tmp_path: Path, encoder: Encoder, is_gguf: bool
 ) -> None:
+    downloaded = download_once(MODEL, cache)
     source = downloaded
     if is_gguf:
         source = tmp_path / "smollm2.gguf"
@@ -68,3 +71,20 @@ def test_smollm2_streams_a_cited_answer(
     assert answer.text == "".join(update.text for update in updates if isinstance(update, TextDelta))
     assert "[1]" in answer.text
     assert "coral" in answer.text.lower()  # a model this small stays on topic but often misses the cause
+
+
+def test_gpt2_visibly_answers(
+    cache: pytest.Cache, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    model_store.add_model(download_once(GPT2, cache), tmp_path / "tutor")
+    course = tmp_path / "course"
+    course.mkdir()
+    shutil.copy(resource("courses", "reefs.pdf"), course)
+    questions = tmp_path / "questions.csv"
+    questions.write_text("question\nWhy do corals bleach?\n", "utf-8")
+
+    assert tutor.main(["try", str(course), str(questions)], data=tmp_path) == 0
+
+    quotes, _, generated = capsys.readouterr().out.partition("not confirmed by the course. It may be wrong:")
+    assert "too warm" in quotes
+    assert "algae" in generated, quotes

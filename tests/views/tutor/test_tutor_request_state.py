@@ -16,6 +16,8 @@ from lms_desktop.client.tutor.chat import (
     relevance_label,
     state_from_exchange,
 )
+from lms_desktop.client.tutor.conversations import format_generated_text
+from lms_desktop.client.tutor.tutor import build_history
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.trust.tutor_messages import AnswerStatus
@@ -127,3 +129,22 @@ def test_similar_shared_answers_are_found() -> None:
     assert find_similar_answers("is the second assignment due on friday", (due, twice)) == (due,)
     assert find_similar_answers("what is a coral reef made of", (due, twice)) == ()
     assert find_similar_answers("the", (due, twice)) == ()
+
+
+def test_withheld_answer_is_mentioned_below_the_quotes(themed_app, qtbot) -> None:
+    card = ExchangeCard("exchange", ExchangeActions(print), "Europe/Oslo")
+    qtbot.addWidget(card)
+    withheld = sample_conversations.exchange(engine="generative", text="", unsupported=())
+    card.show_state(state_from_exchange(withheld))
+    card.show()
+    (notice,) = (widget for widget in card.findChildren(QLabel) if "is not shown" in widget.text())
+    assert notice.isVisible()
+    assert notice.y() > card.findChild(QWidget, "exchange.source.1").mapTo(card, QPoint()).y()
+
+
+def test_rejected_answer_is_labelled_in_exports_and_replaced_by_its_quotes_in_the_history() -> None:
+    sources = (sample_conversations.source(quote="Ice floats."),)
+    withheld = sample_conversations.exchange(engine="generative", text="", unsupported=(), sources=sources)
+    unconfirmed = replace(withheld, text="It is hot.", unsupported=((0, 10),))
+    assert format_generated_text(unconfirmed) == "Not confirmed by the course\nIt is hot."
+    assert build_history([unconfirmed, withheld]) == [(withheld.question, "“Ice floats.” [1]")] * 2
