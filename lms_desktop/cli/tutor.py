@@ -130,30 +130,23 @@ def _get_search_models(mirror: str) -> None:
 
 
 def _get_reranker(mirror: str) -> None:
-    """Install the first of the `RERANKERS` that can be had. Raises `ModelError` if none can."""
-    *multilingual, english = RERANKERS
-    if any(model.is_installed() for model in multilingual):
-        return
-    for model in multilingual:
-        try:
-            _install(model, mirror)
-        except ModelError as error:
-            print(_("Skipped {name}: {error}").format(name=model.published.name, error=error), flush=True)
-        else:
-            for skipped in multilingual:
-                filesystem.remove_folder(_staging_folder(skipped), ignore_errors=True)
-            return
-    _install(english, mirror)
-    print(_("This reranker reads only English. Run the command again later to get the multilingual one."))
+    """Install the multilingual reranker, or else the English one. Raises `ModelError` if both fail."""
+    multilingual, english = RERANKERS
+    try:
+        _install(multilingual, mirror)
+    except ModelError as error:
+        print(_("Skipped {name}: {error}").format(name=multilingual.published.name, error=error), flush=True)
+        _install(english, mirror)
+        print(_("This reranker reads only English. Run the command again later to get the multilingual one."))
 
 
 def _install(model: SearchModel, mirror: str) -> None:
     """Download and install a model unless it is installed. Raises `ModelError`."""
     if model.is_installed():
         return
-    published = download.complete_pins(model.published, mirror)
+    published = model.published
     progress = _announce_download(published, mirror)
-    staging_dir = _staging_folder(model)
+    staging_dir = model.folder.with_suffix(".part")
     staging_dir.parent.mkdir(parents=True, exist_ok=True)
     with FileLock(f"{staging_dir.parent}-lock"):  # a running demo may be downloading it
         if model.is_installed():
@@ -162,16 +155,8 @@ def _install(model: SearchModel, mirror: str) -> None:
             download.download_files(published, staging_dir, mirror=mirror, progress=progress)
         finally:
             progress.finish()
-        try:
-            model.install(staging_dir)
-        except EncoderError as error:
-            filesystem.remove_folder(staging_dir)
-            raise ModelError(str(error)) from error
+        model.install(staging_dir)
         filesystem.remove_folder(staging_dir)
-
-
-def _staging_folder(model: SearchModel) -> Path:
-    return model.folder.with_suffix(".part")
 
 
 def get_model(source: str, tutor_dir: Path, mirror: str = "") -> ModelInfo:

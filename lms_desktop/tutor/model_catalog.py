@@ -143,13 +143,6 @@ MMARCO: Final = PinnedModel(
     ),
 )
 """The tutor's multilingual reranker, 118 million parameters (Bonifacio et al. 2021; Apache 2 licence)."""
-MMARCO_ONNX: Final = PinnedModel(
-    "mmarco-onnx",
-    MMARCO.repository,
-    MMARCO.revision,
-    (XLMR_VOCABULARY, PinnedFile("onnx/model_quint8_avx2.onnx", 118_000_000, "")),
-)
-"""The publisher's 8-bit export of `MMARCO`. The graph's hash and exact size are looked up on the Hub."""
 MS_MARCO: Final = PinnedModel(
     "reranker",
     "cross-encoder/ms-marco-MiniLM-L6-v2",
@@ -264,4 +257,4 @@ _QUANTIZED_MODELS: Final = (
 QUANTIZED_MODELS: Final = {model.name: model for model in _QUANTIZED_MODELS}
 """The versions of `LANGUAGE_MODELS` that llama.cpp can run."""
 SEARCH_MODELS_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "models")
-"""Holds the encoder and reranker by name, for all users of this installation, also in a frozen build."""
+"""The encoder and the reranker each have a subfolder here, which all users of the installation share."""

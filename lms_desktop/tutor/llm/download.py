@@ -5,7 +5,6 @@ schools may have unreliable connections. `HF_ENDPOINT` selects a mirror, and `HF
 """
 
 import contextlib
-import dataclasses
 import errno
 import os
 import re
@@ -72,16 +71,6 @@ def look_up(source: str, mirror: str = "") -> PinnedModel:
     parameters = info.safetensors.total if info.safetensors else sum(file.size for file in files) // 2
     name = f"{owner}--{name}"[-model_store.MAX_NAME_LENGTH :].lstrip("._-")
     return PinnedModel(name, repository, info.sha, files, parameters)
-
-
-def complete_pins(model: PinnedModel, mirror: str = "") -> PinnedModel:
-    """Look up the size and hash of each file without a hash, at the model's revision. Raises `ModelError`."""
-    with _hub(model.repository, mirror) as api:
-        files = tuple(
-            file if file.sha256 else _pin_file(api, model.repository, model.revision, file.name)
-            for file in model.files
-        )
-    return dataclasses.replace(model, files=files)
 
 
 def download_files(

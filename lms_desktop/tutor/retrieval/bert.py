@@ -71,7 +71,8 @@ class SearchModel:
 
     def verify(self) -> Path:
         """Return the model's folder. Raises `EncoderError` if a file is missing or has the wrong hash."""
-        for name, digest in self._expected_hashes().items():
+        hashes = {file.name: file.sha256 for file in self.published.files} | {WEIGHTS_FILE: self.sha256}
+        for name, digest in hashes.items():
             path = self.folder / name
             if not path.is_file():
                 raise EncoderError(f"The tutor is not fully installed: {path} is missing. {DOWNLOAD_HINT}")
@@ -86,9 +87,6 @@ class SearchModel:
         except EncoderError:
             return False
         return True
-
-    def _expected_hashes(self) -> dict[str, str]:
-        return {file.name: file.sha256 for file in self.published.files} | {WEIGHTS_FILE: self.sha256}
 
 
 def _tensor_names(folder: Path) -> list[str]:

@@ -72,7 +72,7 @@ def test_encoder_is_installed_in_float16_with_subfolders(
         small, name="minilm", files=(*small.files, replace(config, name="1_Pooling/config.json"))
     )
     monkeypatch.setattr(tutor, "ENCODER", bert.SearchModel(encoder, ""))
-    monkeypatch.setattr(tutor, "RERANKERS", [bert.SearchModel(replace(small, name="reranker"), "")])
+    monkeypatch.setattr(tutor, "RERANKERS", [bert.SearchModel(replace(small, name="reranker"), "")] * 2)
     monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path / "share")
     assert tutor.main(["get", "minilm", "--from", mirror.address], data=tmp_path / "data") == 0
     assert str(tmp_path / "share") in capsys.readouterr().out
@@ -95,7 +95,7 @@ def test_encoder_is_installed_even_if_the_reranker_cannot_be(
     small = pin_model(mirror)
     corrupt = replace(small, name="reranker", files=(replace(small.files[0], sha256="0" * 64),))
     monkeypatch.setattr(tutor, "ENCODER", bert.SearchModel(small, ""))
-    monkeypatch.setattr(tutor, "RERANKERS", [bert.SearchModel(corrupt, "")])
+    monkeypatch.setattr(tutor, "RERANKERS", [bert.SearchModel(corrupt, "")] * 2)
     monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path / "share")
     assert tutor.main(["get", "minilm", "--from", mirror.address], data=tmp_path / "data") == 1
     assert (tmp_path / "share" / "small" / "model.safetensors").exists()

@@ -5,11 +5,10 @@ weights, which are supplied when they are loaded.
 """
 
 import io
-from pathlib import Path
 
 import onnx
 import torch
-from onnx.helper import make_graph, make_model, make_node, make_opsetid, make_tensor_value_info
+from onnx.helper import make_node
 from transformers import AutoModel, AutoModelForSequenceClassification
 
 from lms_desktop.resources import resource
@@ -147,25 +146,9 @@ def export(name: str, module: torch.nn.Module, **inputs: torch.Tensor) -> None:
     (resource("tutor") / name).write_bytes(model.SerializeToString())
 
 
-def export_token_counter(path: Path) -> None:
-    """Write a test double of the published reranker's graph, whose logit is the number of tokens."""
-    inputs = [
-        make_tensor_value_info(name, onnx.TensorProto.INT64, [1, "length"])
-        for name in ("input_ids", "attention_mask")
-    ]
-    nodes = [
-        make_node("Cast", ["attention_mask"], ["ones"], to=onnx.TensorProto.FLOAT),
-        make_node("ReduceSum", ["ones"], ["logits"]),
-    ]
-    output = make_tensor_value_info("logits", onnx.TensorProto.FLOAT, [1, 1])
-    graph = make_graph(nodes, "token_counter", inputs, [output])
-    onnx.save(make_model(graph, ir_version=8, opset_imports=[make_opsetid("", 17)]), path)
-
-
 if __name__ == "__main__":
     example = torch.zeros(5, EMBEDDING_DIM)
     export(GRAPH_FILE, PooledBert(), tokens=example)
     export(reranker.MULTILINGUAL_GRAPH_FILE, XlmrPairClassifier(), tokens=example)
     segments = torch.zeros(5, dtype=torch.long)
     export(reranker.ENGLISH_GRAPH_FILE, BertPairClassifier(), tokens=example, segments=segments)
-    export_token_counter(Path(__file__).parents[1] / "retrieval" / "token_counter.onnx")
