@@ -19,6 +19,7 @@ from filelock import FileLock
 from lms_desktop.client.tutor.exchanges import WITHHELD_MESSAGE
 from lms_desktop.client.tutor.languages import language_warning
 from lms_desktop.documents.text.markup import message_to_plain_text
+from lms_desktop.errors import Text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.locales import NO_LOCALE, Locale, get_locale
 from lms_desktop.node.errors import NodeError
@@ -175,6 +176,16 @@ class _ConsoleObserver(model_setup.InstallObserver):
         self._mirror = mirror
         self._line: _ProgressLine | None = None
 
+    def confirm_fallback(self, notice: Text) -> None:
+        """Ask on a terminal. An unattended run has nobody to ask, so it prints the size and goes on."""
+        self.close()
+        print(notice, flush=True)
+        if not (sys.stdin and sys.stdin.isatty() and sys.stdout.isatty()):
+            return
+        print(_("Download the original?"), "[y/N] ", end="", flush=True)
+        if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+            raise ModelError(_("The download was cancelled. Try again later, or choose a smaller model."))
+
     def downloading(self, model: PinnedModel) -> "_ProgressLine":
         self.close()
         self._line = _announce_download(model, self._mirror)
@@ -188,6 +199,7 @@ class _ConsoleObserver(model_setup.InstallObserver):
     def close(self) -> None:
         if self._line is not None:
             self._line.finish()
+            self._line = None
 
 
 def _announce_download(model: PinnedModel, mirror: str) -> "_ProgressLine":

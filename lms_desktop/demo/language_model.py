@@ -20,6 +20,7 @@ from lms_desktop.config import APP_NAME
 from lms_desktop.demo.nodes import DemoError, DemoNode
 from lms_desktop.i18n import _
 from lms_desktop.protocol.models import (
+    FALLBACK_SUFFIX,
     ModelAction,
     ModelInventory,
     ModelJobFailed,
@@ -87,21 +88,26 @@ class DemoModel:
         Raises:
             DemoError: It was not found.
         """
-        inventory = await self._run_job(ModelAction.LOOK_UP, lambda _progress: None)
+        inventory = await self._run_job(ModelAction.LOOK_UP, self.source, lambda _progress: None)
         return next(option for option in inventory.models if option.name == self.source)
 
-    async def add(self, option: ModelOption, on_progress: Callable[[ModelProgress], None]) -> None:
+    async def add(
+        self, option: ModelOption, on_progress: Callable[[ModelProgress], None], *, allow_fallback: bool
+    ) -> None:
         """Download the model unless it is cached, and give it to every node. Their tutors then load it.
 
         Args:
             option: The result of `look_up`.
+            allow_fallback: The user has agreed to the larger original if the compact file is unavailable.
+                Without this, that case raises an error that `needs_fallback_consent` recognises.
 
         Raises:
             DemoError: The download failed, or this computer cannot run the model. It says what to do.
         """
         if option.problem and self._constraints is not None:
             await _install_engine(self._constraints)
-        inventory = await self._run_job(ModelAction.DOWNLOAD, on_progress)
+        source = self.source + FALLBACK_SUFFIX if allow_fallback else self.source
+        inventory = await self._run_job(ModelAction.DOWNLOAD, source, on_progress)
         try:
             await asyncio.to_thread(share_model, model_cache() / "models" / inventory.active, self._nodes)
         except OSError as error:
@@ -111,9 +117,9 @@ class DemoModel:
         self.is_added = True
 
     async def _run_job(
-        self, action: ModelAction, on_progress: Callable[[ModelProgress], None]
+        self, action: ModelAction, source: str, on_progress: Callable[[ModelProgress], None]
     ) -> ModelInventory:
-        command = subprocess_command("tutor", "job", str(model_cache()), action.value, self.source)
+        command = subprocess_command("tutor", "job", str(model_cache()), action.value, source)
         with contextlib.suppress(CalledProcessError, msgspec.DecodeError):
             async with contextlib.aclosing(_read_output(command)) as lines:
                 async for line in lines:
@@ -123,7 +129,7 @@ class DemoModel:
                         case ModelInventory() as inventory:
                             return inventory
                         case ModelJobFailed(message):
-                            raise DemoError(str(message))
+                            raise DemoError(message)
         raise DemoError(_("The model manager stopped unexpectedly. Try again."))
 
 

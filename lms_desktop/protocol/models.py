@@ -8,12 +8,27 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.errors import Text
+from lms_desktop.errors import Text, Translatable
+from lms_desktop.i18n import N_
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
 
 MAX_SOURCE_LENGTH: Final = 300
 ModelSource = Annotated[str, Meta(max_length=MAX_SOURCE_LENGTH)]
 """The name of an installed or recommended model, or a Hugging Face repository. Never a path."""
+
+
+FALLBACK_NOTICE: Final = N_(
+    "The compact file of {name} ({compact} GB) is unavailable. The original ({size} GB) can be downloaded "
+    "and converted instead, which briefly needs {disk} GB of disk space."
+)
+"""The message code with which a download job fails when it needs the user's consent to a larger download."""
+FALLBACK_SUFFIX: Final = ":allow-original"
+"""Appended to a download job's `ModelSource` once the user has given that consent."""
+
+
+def needs_fallback_consent(error: Text) -> bool:
+    """Return whether a job's error means: ask the user, then repeat the job with `FALLBACK_SUFFIX`."""
+    return isinstance(error, Translatable) and error.code == FALLBACK_NOTICE
 
 
 class ModelAction(StrEnum):

@@ -62,6 +62,23 @@ def pin_model(mirror: Mirror) -> PinnedModel:
     return PinnedModel("small", REPOSITORY, REVISION, tuple(files))
 
 
+def offer_only_the_original(mirror: Mirror, modules: Path) -> None:
+    """Make model jobs fetch "smollm3" from the mirror, which has its original weights but no GGUF file.
+
+    Args:
+        modules: A folder on the jobs' `PYTHONPATH`.
+    """
+    (mirror.folder / "model.safetensors").write_bytes(bytes(100))
+    weights = PinnedFile("model.safetensors", 100, "0" * 64)
+    original = PinnedModel("smollm3", REPOSITORY, REVISION, (weights,))
+    (modules / "sitecustomize.py").write_text(
+        "import sys\n"
+        "sys.modules['torch'] = None\n"
+        "from lms_desktop.tutor.model_catalog import *\n"
+        f"QUANTIZED_MODELS['smollm3'] = QuantizedModel({original!r}, 'school/missing', 'Q4_0', 10)\n"
+    )
+
+
 class _Handler(BaseHTTPRequestHandler):
     server: Mirror
 

@@ -16,7 +16,7 @@ from lms_desktop.tutor.llm import model_store
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
 from tests.tutor.gguf_files import write_gguf
-from tests.tutor.hub import REPOSITORY, Mirror, serve
+from tests.tutor.hub import REPOSITORY, Mirror, offer_only_the_original, serve
 from tests.views.runner import Runner
 
 pytestmark = pytest.mark.real_subprocesses
@@ -158,3 +158,19 @@ def test_the_add_on_is_installed_where_the_set_up_allows_it(
     )
     card.button.click()
     run.until(lambda: "is added" in card.text.text())
+
+
+def test_the_larger_original_is_downloaded_only_after_a_second_click(
+    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
+) -> None:
+    (modules / "xllamacpp.py").touch()
+    offer_only_the_original(hub, modules)
+    card = show_card(qtbot, run, stopped_school)
+    card.button.click()
+    run.until(lambda: card.button.text() == "Download the original")
+    assert "is unavailable" in card.text.text()
+    assert not hub.requests
+
+    card.button.click()
+    run.until(lambda: "Checksum mismatch" in card.text.text())  # the mirror's weights are not real
+    assert hub.requests == [("model.safetensors", "")]

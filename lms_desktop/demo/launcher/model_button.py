@@ -16,7 +16,7 @@ from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
 from lms_desktop.i18n import N_, _
-from lms_desktop.protocol.models import ModelOption, ModelProgress
+from lms_desktop.protocol.models import ModelOption, ModelProgress, needs_fallback_consent
 from lms_desktop.views.widgets.common import Card, button, hbox, label, named, relabel, restyle
 from lms_desktop.views.widgets.screen_reader import announce, make_reachable
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -39,6 +39,7 @@ class ModelCard(Card):
         self._tasks = tasks
         self._option: ModelOption | None = None
         self._adding: asyncio.Task[None] | None = None
+        self._offers_fallback = False
         self.text = label("", "muted", wrap=True, selectable=True)
         self.text.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 2)
         self.text.setAlignment(Qt.AlignmentFlag.AlignTop)
@@ -91,7 +92,9 @@ class ModelCard(Card):
         self.bar.setRange(0, 0)
         self.bar.show()
         self._say(_("Preparing the download. The demo keeps working meanwhile."))
-        await self._model.add(option, partial(self._show_progress, option))
+        await self._model.add(
+            option, partial(self._show_progress, option), allow_fallback=self._offers_fallback
+        )
         self._show_offer()
 
     def _on_finished(self, task: asyncio.Task[None]) -> None:
@@ -121,6 +124,7 @@ class ModelCard(Card):
         self.text.setText(text.format(done=done, total=total, size=format_size(option.size)))
 
     def _show_offer(self) -> None:
+        self._offers_fallback = False
         option = self._option
         if option is None:
             relabel(self.button, _("Add the language model"))
@@ -141,7 +145,12 @@ class ModelCard(Card):
         self.button.setEnabled(True)
         if not isinstance(error, DemoError):
             return False
-        self._say(_("The language model was not added. {error}").format(error=error), "danger")
+        if needs_fallback_consent(error.message_text):
+            self._offers_fallback = True
+            relabel(self.button, _("Download the original"))
+            self._say(error.message, "warning")
+        else:
+            self._say(_("The language model was not added. {error}").format(error=error), "danger")
         return True
 
     def _say(self, text: str, tone: str = "") -> None:

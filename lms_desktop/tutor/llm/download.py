@@ -73,6 +73,13 @@ def look_up(source: str, mirror: str = "") -> PinnedModel:
     return PinnedModel(name, repository, info.sha, files, parameters)
 
 
+def check_available(model: PinnedModel, mirror: str = "") -> None:
+    """Raise `ModelError` unless the Hub is reachable and offers the model's weights. Downloads nothing."""
+    weights = max(model.files, key=lambda file: file.size)
+    with _hub(model.repository, mirror) as api:
+        _pin_file(api, model.repository, model.revision, weights.name)
+
+
 def download_files(
     model: PinnedModel, folder: Path, *, mirror: str = "", progress: ProgressCallback | None = None
 ) -> None:

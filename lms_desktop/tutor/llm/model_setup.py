@@ -14,6 +14,8 @@ from filelock import FileLock, Timeout
 from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.i18n import N_, format_decimal
 from lms_desktop.protocol.models import (
+    FALLBACK_NOTICE,
+    FALLBACK_SUFFIX,
     ModelAction,
     ModelInventory,
     ModelJobFailed,
@@ -49,7 +51,17 @@ _CONVERTED_FOLDER = ".converted"
 
 
 class InstallObserver:
-    """Is told when a step of `install` begins, and returns the callback for its progress, if any."""
+    """Lets a user interface follow `install`, which calls one of these methods before each step.
+
+    `downloading` and `converting` may return a callback, which then receives that step's progress.
+    """
+
+    def confirm_fallback(self, notice: Text) -> None:
+        """Raise `ModelError` to refuse the original weights, a larger download than the user was promised.
+
+        Args:
+            notice: Tells the user why the original is needed, and its size.
+        """
 
     def downloading(self, model: PinnedModel) -> ProgressCallback | None:
         """The files of `model` are about to be downloaded and verified."""
@@ -171,12 +183,24 @@ def _stage_quantized(model: QuantizedModel, staging: Path, mirror: str, observer
     if _needs_conversion(installed):
         return _convert(model, installed, staging / _CONVERTED_FOLDER, observer)
     missing = download.missing_bytes(model.original, staging)
-    if missing > model.size and _download_published(model, staging / _PUBLISHED_FOLDER, mirror, observer):
+    is_published_smaller = model.size < missing  # not so if most of the original has been downloaded
+    if is_published_smaller and _download_published(model, staging / _PUBLISHED_FOLDER, mirror, observer):
         return staging / _PUBLISHED_FOLDER
     model_store.check_disk_space(staging, model.name, missing + model.size)
+    if is_published_smaller:
+        download.check_available(model.original, mirror)  # without a network, there is nothing to offer
+        compact = format_decimal(model.size / 1e9)
+        notice = translatable(FALLBACK_NOTICE, name=model.name, compact=compact, **_fallback_sizes(model))
+        observer.confirm_fallback(notice)
     progress = observer.downloading(model.original)
     download.download_files(model.original, staging, mirror=mirror, progress=progress)
     return _convert(model, staging, staging / _CONVERTED_FOLDER, observer)
+
+
+def _fallback_sizes(model: QuantizedModel) -> dict[str, str]:
+    """Return the `size` of the original weights and the `disk` space needed to convert them, in GB."""
+    disk = model.original.size + model.size + model_store.MIN_FREE_DISK_BYTES
+    return {"size": format_decimal(model.original.size / 1e9), "disk": format_decimal(disk / 1e9)}
 
 
 def _download_published(model: QuantizedModel, folder: Path, mirror: str, observer: InstallObserver) -> bool:
@@ -282,10 +306,9 @@ def _catalogue_option(name: str) -> ModelOption:
     if not isinstance(model, QuantizedModel):
         return option
     fallback = translatable(
-        "If the compact file is unavailable, the original ({size} GB) is downloaded and converted, which "
+        "If the compact file is unavailable, you can download and convert the original ({size} GB), which "
         "briefly needs {disk} GB of disk space.",
-        size=format_decimal(model.original.size / 1e9),
-        disk=format_decimal((model.original.size + model.size + model_store.MIN_FREE_DISK_BYTES) / 1e9),
+        **_fallback_sizes(model),
     )
     return msgspec.structs.replace(option, description=join_texts(option.description, fallback))
 
@@ -298,6 +321,15 @@ def _option(name: str, info: ModelInfo, *, installed: bool = False) -> ModelOpti
 
 
 class _JobObserver(InstallObserver):
+    """Reports progress to the parent process. A job cannot ask the user, so it fails if it needs consent."""
+
+    def __init__(self, *, allows_fallback: bool) -> None:
+        self._allows_fallback = allows_fallback
+
+    def confirm_fallback(self, notice: Text) -> None:
+        if not self._allows_fallback:
+            raise ModelError(notice)
+
     def downloading(self, model: PinnedModel) -> ProgressCallback:
         return lambda done, total: _report(ModelProgress(done, total))
 
@@ -308,7 +340,8 @@ class _JobObserver(InstallObserver):
 def run_job(folder: str, action: str, source: str) -> int:
     """Run one job for the node (`lms-desktop tutor job`) and return the exit status.
 
-    Reports go to stdout. If the node dies, the next one fails and ends this process.
+    Each `ModelReport` is one line of JSON on stdout. If the node dies, writing the next report fails, which
+    ends this process.
     """
     tutor_dir = Path(folder)
     extra = []
@@ -317,7 +350,8 @@ def run_job(folder: str, action: str, source: str) -> int:
             case ModelAction.LOOK_UP if source not in (*LANGUAGE_MODELS, *model_store.list_models(tutor_dir)):
                 extra.append(_option(source, _estimate(download.look_up(source))))
             case ModelAction.DOWNLOAD:
-                install(resolve(source), tutor_dir, observer=_JobObserver())
+                observer = _JobObserver(allows_fallback=source.endswith(FALLBACK_SUFFIX))
+                install(resolve(source.removesuffix(FALLBACK_SUFFIX)), tutor_dir, observer=observer)
             case ModelAction.ACTIVATE:
                 model_store.activate_model(tutor_dir, source or None)
             case ModelAction.REMOVE:

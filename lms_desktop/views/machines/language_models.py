@@ -12,7 +12,14 @@ from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines import language_models as api
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ModelState
-from lms_desktop.protocol.models import MAX_SOURCE_LENGTH, ModelAction, ModelInventory, ModelOption
+from lms_desktop.protocol.models import (
+    FALLBACK_SUFFIX,
+    MAX_SOURCE_LENGTH,
+    ModelAction,
+    ModelInventory,
+    ModelOption,
+    needs_fallback_consent,
+)
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
@@ -103,7 +110,9 @@ class ModelsDialog(Dialog):
     async def _follow(self, action: ModelAction, model: str) -> None:
         async for state in api.run_job(self._session, action, model):
             self._show_state(state)
-        if state.error:
+        if state.action is ModelAction.DOWNLOAD and needs_fallback_consent(state.error):
+            self._confirm_fallback(state)
+        elif state.error:
             self.error_banner.set_message(str(state.error))
         elif action is ModelAction.LOOK_UP:
             self.table.select(model)
@@ -114,6 +123,13 @@ class ModelsDialog(Dialog):
 
     def _cancel_job(self) -> None:
         self.tasks.start(api.cancel_job(self._session), busy=self._stop, on_error=self.show_error)
+
+    def _confirm_fallback(self, state: ModelState) -> None:
+        async def work() -> None:
+            self._start(ModelAction.DOWNLOAD, state.model + FALLBACK_SUFFIX)
+
+        prompt = ConfirmPrompt(_("Download the original?"), str(state.error), _("&Download"))
+        confirm(self, "models.fallback_ask", prompt, self.messages, work)
 
     def _confirm_remove(self) -> None:
         name = self.table.selected_row().name
@@ -140,8 +156,9 @@ class ModelsDialog(Dialog):
                 text = _("Downloading {name}: {done} of {total}. This continues if you close the window.")
         else:
             text = _("Verifying {name} ...") if state.total else _("Please wait ...")
+        name = state.model.removesuffix(FALLBACK_SUFFIX)
         self._activity.setText(
-            text.format(name=state.model, done=format_size(state.done), total=format_size(state.total))
+            text.format(name=name, done=format_size(state.done), total=format_size(state.total))
         )
         self._update_controls()
 

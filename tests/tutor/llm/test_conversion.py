@@ -15,7 +15,7 @@ import pytest
 
 from lms_desktop.cli import tutor
 from lms_desktop.node.tutoring import model_sync
-from lms_desktop.protocol.models import ModelInventory, ModelProgress, ModelReport
+from lms_desktop.protocol.models import FALLBACK_SUFFIX, ModelInventory, ModelProgress, ModelReport
 from lms_desktop.tutor.llm import conversion, loader, model_setup, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS, QuantizedModel, file_sha256
@@ -164,7 +164,26 @@ def test_original_is_converted_if_the_published_file_is_unusable(
     info = tutor.get_model(model.name, store)
     assert info.architecture == "smollm3"
     assert_only_gguf_remains(info, store)
-    assert "Converting small: 100 %" in capsys.readouterr().err
+    output = capsys.readouterr()
+    assert "The original (0.0 GB) can be downloaded" in output.out, "an unattended run states the size"
+    assert "Converting small: 100 %" in output.err
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_downloaded"), [("y\n", True), ("n\n", False), ("\n", False), ("", False)]
+)
+def test_user_at_a_terminal_is_asked_before_the_original_is_downloaded(
+    mirror: Mirror,
+    model: QuantizedModel,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    reply: str,
+    is_downloaded: bool,
+) -> None:
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: reply))
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert tutor.main(["get", model.name], data=tmp_path) == (0 if is_downloaded else 1)
+    assert bool(mirror.requests) is is_downloaded
 
 
 def test_interrupted_download_of_the_published_file_resumes(
@@ -334,7 +353,7 @@ def test_converted_model_is_offered_to_other_hosts_with_its_hash(model: Quantize
 def test_job_reports_the_download_and_then_the_conversion(
     model: QuantizedModel, store: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert model_setup.run_job(str(store), "download", model.name) == 0
+    assert model_setup.run_job(str(store), "download", model.name + FALLBACK_SUFFIX) == 0
     lines = capfd.readouterr().out.splitlines()
     *steps, inventory = (msgspec.json.decode(line, type=ModelReport) for line in lines)
     assert steps[0] == ModelProgress(0, model.original.size)

@@ -14,7 +14,7 @@ from lms_desktop.protocol.local import CancelModelJob, GetModelState, ModelState
 from lms_desktop.protocol.models import ModelAction
 from lms_desktop.tutor.llm import model_store
 from tests.tutor.gguf_files import write_gguf
-from tests.tutor.hub import REPOSITORY, Mirror, serve
+from tests.tutor.hub import REPOSITORY, Mirror, offer_only_the_original, serve
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -108,3 +108,23 @@ def test_administrator_downloads_resumes_switches_and_removes_a_model(
     press("models.remove")
     press("models.remove_ask.ok")
     ines.wait_until(lambda: not model_store.list_models(tutor_dir))
+
+
+@pytest.mark.real_subprocesses
+@pytest.mark.usefixtures("tutor_host")
+def test_administrator_is_asked_before_the_larger_original_is_downloaded(
+    open_app: Callable[..., Actor], hub: Mirror, tmp_path: Path
+) -> None:
+    offer_only_the_original(hub, tmp_path)
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.machines")
+    ines.press("machines.models", settle=False)
+    dialog = ines.dialog("models")
+    ines.wait_until(ines.find("models.test").isEnabled)
+    dialog.table.select("smollm3")
+    ines.press("models.ok")
+    assert "is unavailable" in ines.visible_text(ines.dialog("models.fallback_ask"))
+    assert not hub.requests
+
+    ines.press("models.fallback_ask.ok")
+    ines.wait_until(lambda: hub.requests == [("model.safetensors", "")])
