@@ -42,8 +42,9 @@ class Backend(ABC):
 
     Attributes:
         name: The model's name.
-        slots: How many requests it should be given at once. It batches them itself.
-        prefix_caches: How many concurrent requests fill its caches of prompt prefixes. 0 for a server.
+        slots: How many requests the engine can run at once, in one batch.
+        prefix_caches: The number of separate caches in which the engine keeps the start of a prompt.
+            Warming up sends one request for each. It is 0 for a model server.
         device: The GPU's name, `CPU_DEVICE`, or "" for a server.
         note: A warning for administrators, such as why the GPU is not used.
         follows_instructions: False for a base model such as GPT-2, which has no chat template. It only

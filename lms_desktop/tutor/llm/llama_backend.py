@@ -118,7 +118,10 @@ class LlamaBackend(Backend):
         self._process.wait()
 
     def _read_output(self) -> None:
-        """Read errors until the URL appears, then discard the output, which could quote questions."""
+        """Collect the server's start-up errors until it prints its URL, which means that it is ready.
+
+        Later output is discarded, because it could quote students' questions.
+        """
         assert self._process.stdout is not None
         with self._process.stdout as output:
             for raw_line in output:

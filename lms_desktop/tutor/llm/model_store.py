@@ -245,7 +245,8 @@ def add_model(
 def staging_folder(tutor_dir: Path, name: str) -> Path:
     """Create and return the directory that a model is downloaded into.
 
-    It survives interruptions, until another model is downloaded.
+    The directory is kept after an interruption, so that the download can resume. Downloading another model
+    deletes it.
     """
     folder = models_folder(tutor_dir) / f".getting-{_validate_name(name)}"
     for abandoned in set(folder.parent.glob(".getting-*")) - {folder}:

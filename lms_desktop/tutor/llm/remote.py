@@ -104,7 +104,10 @@ class _ModelList(msgspec.Struct):
 
 
 class RemoteBackend(Backend):
-    """Generates answers on a model server, which may be silent for `timeout_s` (None: no limit)."""
+    """Generates answers on a model server.
+
+    A request fails if the server sends nothing for `timeout_s` seconds. None means no limit.
+    """
 
     def __init__(self, config: EndpointConfig, timeout_s: float | None = READ_TIMEOUT_S) -> None:
         self.name = config.model

@@ -239,7 +239,11 @@ class TransformersBackend(Backend):
             self._deliver(output.request_id, output)
 
     def _restart(self, slots: int) -> bool:
-        """Start again once there is enough memory. Return False on `close` or another error."""
+        """Restart the generation loop after it ran out of memory, retrying until there is enough.
+
+        Returns:
+            False if the backend was closed meanwhile, or the loop failed for another reason.
+        """
         while not self._closing.is_set():
             try:
                 self._start(slots)
