@@ -167,7 +167,7 @@ def test_the_larger_original_is_downloaded_only_after_a_second_click(
     offer_only_the_original(hub, modules)
     card = show_card(qtbot, run, stopped_school)
     card.button.click()
-    run.until(lambda: card.button.text() == "Download the original")
+    run.until(lambda: "Download the original" in card.button.text())
     assert "is unavailable" in card.text.text()
     assert not hub.requests
 

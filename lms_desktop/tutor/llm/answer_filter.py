@@ -14,6 +14,7 @@ MAX_ANSWER_CHARS: Final = 3_900
 MAX_SENTENCE_CHARS: Final = 600  # anything longer is treated as runaway output
 MAX_UNRELATED_RUN: Final = 3  # this many consecutive unrelated sentences end the answer
 _MIN_LANGUAGE_CHARS: Final = 30  # shorter text has too few stop words to tell its language
+_WITHHELD: Final = (Unsupported.SOLUTION, Unsupported.VERDICT)
 
 CONTEXT_LABEL: Final = "From the course:"
 QUESTION_LABEL: Final = "Question:"
@@ -35,6 +36,7 @@ _CITATION: Final = re.compile(
 )
 _SUBSCRIPT: Final = re.compile(r"(\w+)\[(?:0|[^\W\d])")  # given `a[0]` or `a[i]`, `a[3]` is not a citation
 _SENTENCE_END: Final = re.compile(r"[.!?…؟۔।॥。！？][\"'”’»)\]]{0,4}\Z")
+_SENTENCE_BREAK: Final = re.compile(r"(?<=[.!?…؟۔।॥。！？\n])\s+")
 _WORD: Final = re.compile(rf"(?:{LETTERS}|\w)+")
 _LIST_MARKER: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
@@ -115,7 +117,7 @@ class AnswerFilter:
         Returns:
             The newly emitted text, or "".
         """
-        if self.text or self._has_withheld:
+        if self.text or self._has_withheld or any(map(self._contains_withheld, self._held_back)):
             return ""
         self._release_held_back()
         return self.text
@@ -139,7 +141,7 @@ class AnswerFilter:
             result = self._grounding.check_block("\n".join(blocks))
         else:
             result = self._grounding.check(_LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip())
-        if result in (Unsupported.SOLUTION, Unsupported.VERDICT):
+        if result in _WITHHELD:
             self._has_withheld = True
             self.is_complete = self._stop_at_unsupported
         elif self._stop_at_unsupported and isinstance(result, Unsupported):
@@ -152,6 +154,14 @@ class AnswerFilter:
             self._release_held_back()
             citation = f" [{result}]" if isinstance(result, int) else ""
             self._append(sentence + citation, is_flagged=result is Unsupported.UNVERIFIED)
+
+    def _contains_withheld(self, text: str) -> bool:
+        """Return whether any single sentence of the text is a possible solution or verdict.
+
+        `split_sentences` joins a short sentence such as "Correct." to the next one, which can disguise it.
+        """
+        sentences = _SENTENCE_BREAK.split(text.strip())
+        return any(self._grounding.check(sentence) in _WITHHELD for sentence in sentences)
 
     def _release_held_back(self) -> None:
         for sentence in self._held_back:

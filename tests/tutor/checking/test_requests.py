@@ -171,7 +171,7 @@ def test_attached_draft_gets_quotes_but_no_generated_text(tutor: WorkTutor) -> N
 
 
 def test_model_sees_neither_earlier_work_nor_a_quiz_answer(tutor: WorkTutor) -> None:
-    ordinary = ("what is density", TEXTS[1])
+    ordinary = ("what is density", f"{TEXTS[1]} [1]")
     request = tutor.ask(ABOUT_EVENTS, history=(ordinary, (NEITHER, TEXTS[0]))).generated_for
     assert request is not None
     assert request.history == (ordinary,)
