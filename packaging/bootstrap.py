@@ -479,13 +479,28 @@ def demo(arguments: list[str]) -> int:
     return run(*PROGRAM, "demo", "--download-encoder", "--constraints", str(CONSTRAINTS), *arguments)
 
 
+def collect_during(download: Callable[[], None]) -> None:
+    """Collect the quick tests once while `download` runs.
+
+    The first collection fills the caches of Python, pytest and Hypothesis, which takes most of its time.
+    Workers that start together would each repeat that work. The real run reports any collection error.
+    """
+    with start_captured(in_venv("pytest", "--tier", "quick", "--collect-only", "-qq")) as collection:
+        try:
+            download()
+            print("Compiling the tests.", flush=True)
+            collection.communicate()
+        finally:
+            collection.terminate()
+
+
 def prepare_tier(tier: str) -> None:
     """Install and build what the checks of a tier need, and nothing else. Raises SetupError."""
     set_up(frozenset({"dev", "gpu", "served"} if tier in ("llm", "all") else {"dev"}), tier)
-    if tier != "lint":
-        # Compile the product during the download. Otherwise every test worker would compile the same modules.
-        with start_captured(in_venv("python", "-m", "compileall", "-qq", "lms_desktop")):
-            require_encoder()
+    if tier == "quick" and not (ROOT / ".hypothesis" / "constants").exists():
+        collect_during(require_encoder)
+    elif tier != "lint":
+        require_encoder()
     if tier in ("integration", "all"):
         print("Checking the Python sandbox (a build of about a minute the first time).", flush=True)
         run_step(in_venv(*PROGRAM, "autograde", "--prepare"), "Could not build the Python sandbox")
