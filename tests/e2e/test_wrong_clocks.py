@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
-from lms_desktop.client.courses import course
 from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.quizzes.attempt import AttemptState, resume_attempt, start_attempt
@@ -20,8 +19,11 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.deadlines import DAY
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, sign_in, submit_file
-from tests.e2e.quizzes.test_exams import wait_for_quorum
-from tests.e2e.test_saved_work import (
+from tests.node.launcher import node_command, set_clock
+from tests.support.course_items import archive_assignment
+from tests.support.exam_attempts import wait_for_quorum
+from tests.support.exams import open_exam
+from tests.support.saved_work import (
     TEXT,
     erase,
     open_answer,
@@ -30,11 +32,9 @@ from tests.e2e.test_saved_work import (
     typed_answer,
     workspace_file,
 )
-from tests.e2e.workspaces.test_workspaces import contents, save
-from tests.node.launcher import node_command, set_clock
-from tests.support.exams import open_exam
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
+from tests.support.workspaces import contents, save
 
 TWELVE_YEARS = 12 * 365 * DAY
 
@@ -140,7 +140,7 @@ def test_earlier_version_does_not_hide_one_queued_on_a_slow_clock(
         await power_cycle(room, clock, -TWELVE_YEARS)
         prepared = await submit.prepare_submission(student, assignment=room.assignment, paths=[essay])
         upload = await submit._record_upload(student, room.assignment, prepared, "")
-        await course.archive_assignment(room.instructor, assignment=room.assignment)
+        await archive_assignment(room.instructor, assignment=room.assignment)
         item = await submit._encrypt_and_queue(student, upload, None)
         assert not await submit._is_superseded(student, room.assignment, item)
 

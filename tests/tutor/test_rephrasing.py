@@ -16,9 +16,10 @@ from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClass
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.worker import IndexedCourse, build_grounding, plan_answer, select_sources
+from lms_desktop.tutor.worker.answers import build_grounding, plan_answer, select_sources
+from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
-from tests.tutor.test_task_hints import SHEET, SOLUTIONS, TEXTS, assignments
+from tests.tutor.worksheets import SHEET, SOLUTIONS, TEXTS, assignments
 
 pytestmark = pytest.mark.integration
 

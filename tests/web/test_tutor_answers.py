@@ -9,7 +9,7 @@ from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
 from tests.views.sample_conversations import exchange
-from tests.web.test_rich_text import find
+from tests.web.elements import find
 
 SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
 ANSWER = ExchangeState("Why?", phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(SOURCE,))
@@ -52,3 +52,13 @@ def test_the_safety_message_replaces_a_refusal() -> None:
     assert answer.text.startswith("Talk to an adult.")
     assert "Off topic." not in answer.text
     assert texts(answer, "button") == ["Tell an instructor"]
+
+
+def test_a_withheld_answer_is_mentioned_below_the_quotes() -> None:
+    answer = render(exchange=exchange(engine="generative", text="", unsupported=()))
+    assert "is not shown" in answer.text.partition(SOURCE.quote)[2]
+
+
+def test_no_unconfirmed_text_accompanies_the_safety_message() -> None:
+    answer = render(text="It is hot.", unsupported=((0, 10),), help_text="Talk to an adult.")
+    assert "It is hot." not in answer.text

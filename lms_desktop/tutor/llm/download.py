@@ -5,7 +5,6 @@ schools may have unreliable connections. `HF_ENDPOINT` selects a mirror, and `HF
 """
 
 import contextlib
-import dataclasses
 import errno
 import os
 import re
@@ -74,14 +73,11 @@ def look_up(source: str, mirror: str = "") -> PinnedModel:
     return PinnedModel(name, repository, info.sha, files, parameters)
 
 
-def complete_pins(model: PinnedModel, mirror: str = "") -> PinnedModel:
-    """Look up the size and hash of each file without a hash, at the model's revision. Raises `ModelError`."""
+def check_available(model: PinnedModel, mirror: str = "") -> None:
+    """Raise `ModelError` unless the Hub is reachable and offers the model's weights. Downloads nothing."""
+    weights = max(model.files, key=lambda file: file.size)
     with _hub(model.repository, mirror) as api:
-        files = tuple(
-            file if file.sha256 else _pin_file(api, model.repository, model.revision, file.name)
-            for file in model.files
-        )
-    return dataclasses.replace(model, files=files)
+        _pin_file(api, model.repository, model.revision, weights.name)
 
 
 def download_files(

@@ -8,21 +8,12 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import copy, course, drafts, materials, solutions
 from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.tutor import tutor_settings
-from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.tutor.tutor import TutorMode
+from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
-
-SECRET = "The answer to task 1 is forty-two."
-
-
-async def add_solutions(classroom: Classroom, folder: Path) -> None:
-    (folder / "answers.txt").write_text(SECRET, "utf-8")
-    content = Material("Answered", solutions=Solutions(classroom.assignment))
-    await course.add_material(
-        classroom.instructor, course=classroom.course, content=content, paths=[folder / "answers.txt"]
-    )
+from tests.support.course_items import add_material
 
 
 async def publish_drafts(classroom: Classroom, number: int) -> course.CourseDetails:
@@ -45,21 +36,6 @@ async def unpublish_assignment(classroom: Classroom) -> None:
     )
 
 
-async def copy_course(classroom: Classroom, plan: copy.CopyPreview | None = None) -> course.CourseDetails:
-    plan = plan or await copy.preview_copy(classroom.instructor, course=classroom.course, days=364)
-    number, failures = await copy.copy_course(
-        classroom.instructor, plan=plan, content=Course("Next year", "T-2", "")
-    )
-    assert failures == []
-    return await course.load_course_details(classroom.instructor, course=number)
-
-
-def is_on_disk(classroom: Classroom) -> bool:
-    machine = classroom.school.nodes[0]
-    machine.stop()
-    return any(SECRET.encode() in path.read_bytes() for path in machine.data.rglob("*") if path.is_file())
-
-
 def test_unreleased_solutions_are_never_stored_in_plaintext(classroom: Classroom, tmp_path: Path) -> None:
     asyncio.run(add_solutions(classroom, tmp_path))
     assert len(asyncio.run(copy_course(classroom)).drafts) == 1
@@ -72,9 +48,7 @@ def test_unreleased_solutions_are_never_stored_in_plaintext(classroom: Classroom
 def test_marking_a_published_page_as_solutions_hides_it_and_encrypts_the_edit(classroom: Classroom) -> None:
     async def scenario() -> None:
         page = Material("Answered", text="Coming soon")
-        number = (
-            await course.add_material(classroom.instructor, course=classroom.course, content=page)
-        ).record_id
+        number = (await add_material(classroom.instructor, course=classroom.course, content=page)).record_id
         await course.open_material(classroom.students[0], material=number)
         edited = replace(page, text=SECRET, solutions=Solutions(classroom.assignment))
         await course.edit_material(classroom.instructor, material=number, replaces=number, content=edited)
@@ -159,7 +133,7 @@ def test_a_copy_schedules_what_was_published_during_the_term(classroom: Classroo
     async def scenario() -> None:
         staff = classroom.instructor
         number = (
-            await course.add_material(staff, course=classroom.course, content=Material("Week 9", text="."))
+            await add_material(staff, course=classroom.course, content=Material("Week 9", text="."))
         ).record_id
         published = (await course.get_material(staff, number)).published
         copied = await copy_course(
@@ -179,7 +153,7 @@ def test_a_copy_schedules_what_was_published_during_the_term(classroom: Classroo
 def test_a_copy_hides_items_whose_new_publication_time_has_passed(classroom: Classroom) -> None:
     async def scenario() -> None:
         staff, test = classroom.instructor, Material("Final test", text=".")
-        await course.add_material(staff, course=classroom.course, content=test)
+        await add_material(staff, course=classroom.course, content=test)
         await drafts.save_draft(
             staff, course=classroom.course, content=test, publish_at=await staff.now_ms() + DAY_MS
         )
@@ -209,9 +183,7 @@ def test_unpublished_solutions_are_closed_to_the_tutor_again(classroom: Classroo
 def test_undoing_a_publication_keeps_the_uploaded_files(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         staff, paths = classroom.instructor, [tmp_path / "answers.txt"]
-        sent = await course.add_material(
-            staff, course=classroom.course, content=Material("Oops"), paths=paths
-        )
+        sent = await add_material(staff, course=classroom.course, content=Material("Oops"), paths=paths)
         await drafts.undo_publish(staff, course=classroom.course, sent=sent, kind=Material)
         (material,) = (await publish_drafts(classroom, classroom.course)).materials
         assert (

@@ -55,13 +55,13 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file, sign_in
-from tests.e2e.recovery.test_orphans import wait_for_lost_changes
-from tests.e2e.test_saved_work import Events
+from tests.support.course_items import archive_material
 from tests.support.discussions import texts, topic_content
-from tests.support.orphans import abandoned_history
+from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
 from tests.support.rubrics import LENIENT, RUBRIC
+from tests.support.saved_work import Events
 
 ITEM = 7
 """The plan ID."""
@@ -229,7 +229,7 @@ def test_copies_that_cannot_be_corrected_are_reported(omar: Teacher, classroom: 
         draft = (await omar.state(deleted)).draft
         assert draft is not None
         await drafts.delete_draft(staff, draft=draft)
-        await course.archive_material(staff, material=(await omar.state(archived)).item.record)
+        await archive_material(staff, material=(await omar.state(archived)).item.record)
         await course.archive_course(staff, course=ended)
         invitation = await people.add_person(
             classroom.admin, person=people.NewPerson("eve", "Eve", Role.INSTRUCTOR)

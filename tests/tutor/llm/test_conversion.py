@@ -15,7 +15,7 @@ import pytest
 
 from lms_desktop.cli import tutor
 from lms_desktop.node.tutoring import model_sync
-from lms_desktop.protocol.models import ModelInventory, ModelProgress, ModelReport
+from lms_desktop.protocol.models import FALLBACK_SUFFIX, ModelInventory, ModelProgress, ModelReport
 from lms_desktop.tutor.llm import conversion, loader, model_setup, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS, QuantizedModel, file_sha256
@@ -164,7 +164,26 @@ def test_original_is_converted_if_the_published_file_is_unusable(
     info = tutor.get_model(model.name, store)
     assert info.architecture == "smollm3"
     assert_only_gguf_remains(info, store)
-    assert "Converting small: 100 %" in capsys.readouterr().err
+    output = capsys.readouterr()
+    assert "The original (0.0 GB) can be downloaded" in output.out, "an unattended run states the size"
+    assert "Converting small: 100 %" in output.err
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_downloaded"), [("y\n", True), ("n\n", False), ("\n", False), ("", False)]
+)
+def test_user_at_a_terminal_is_asked_before_the_original_is_downloaded(
+    mirror: Mirror,
+    model: QuantizedModel,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    reply: str,
+    is_downloaded: bool,
+) -> None:
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: reply))
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert tutor.main(["get", model.name], data=tmp_path) == (0 if is_downloaded else 1)
+    assert bool(mirror.requests) is is_downloaded
 
 
 def test_interrupted_download_of_the_published_file_resumes(
@@ -258,24 +277,40 @@ def test_space_for_the_weights_and_the_result_is_checked_before_downloading(
 
 
 @pytest.mark.parametrize(
-    ("has_torch", "memory", "is_quantized"), [(False, 64, True), (True, 64, False), (True, 8, True)]
+    ("has_torch", "has_avx2", "gpu", "memory", "is_quantized"),
+    [
+        pytest.param(False, True, 12, 64, True, id="no torch"),
+        pytest.param(True, True, 0, 64, True, id="torch without a GPU"),
+        pytest.param(True, True, 4, 64, True, id="small GPU"),
+        pytest.param(True, True, 12, 8, True, id="little memory"),
+        pytest.param(True, True, 12, 64, False, id="large GPU"),
+        pytest.param(True, False, 0, 64, False, id="no AVX2"),
+    ],
 )
 @pytest.mark.usefixtures("model")
-def test_gpu_add_on_keeps_the_safetensors_if_they_fit(
-    monkeypatch: pytest.MonkeyPatch, has_torch: bool, memory: int, is_quantized: bool
+def test_llama_cpp_is_preferred_unless_the_original_runs_on_a_gpu(
+    monkeypatch: pytest.MonkeyPatch,
+    has_torch: bool,
+    has_avx2: bool,
+    gpu: int,
+    memory: int,
+    is_quantized: bool,
 ) -> None:
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: has_torch)
-    monkeypatch.setattr(model_store, "gpu_memory", lambda: 0)
+    monkeypatch.setattr(loader, "is_cpu_supported", lambda: has_avx2)
+    monkeypatch.setattr(model_store, "gpu_memory", lambda: gpu * GB)
+    monkeypatch.setattr(model_setup, "gpu_memory", lambda: gpu * GB)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=memory * GB))
     assert isinstance(model_setup.resolve("smollm3"), QuantizedModel) == is_quantized
 
 
-def test_installed_original_is_converted_only_without_the_gpu_add_on(
+def test_installed_original_is_converted_unless_it_runs_on_a_gpu(
     mirror: Mirror, model: QuantizedModel, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     model_setup.install(model.original, store)
     mirror.seen.clear()
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: True)
+    monkeypatch.setattr(model_setup, "gpu_memory", lambda: 12 * GB)
     assert not tutor.get_model(model.name, store).is_gguf
     monkeypatch.setattr(loader, "has_gpu_engine", lambda: False)
     assert_only_gguf_remains(tutor.get_model(model.name, store), store)
@@ -318,7 +353,7 @@ def test_converted_model_is_offered_to_other_hosts_with_its_hash(model: Quantize
 def test_job_reports_the_download_and_then_the_conversion(
     model: QuantizedModel, store: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert model_setup.run_job(str(store), "download", model.name) == 0
+    assert model_setup.run_job(str(store), "download", model.name + FALLBACK_SUFFIX) == 0
     lines = capfd.readouterr().out.splitlines()
     *steps, inventory = (msgspec.json.decode(line, type=ModelReport) for line in lines)
     assert steps[0] == ModelProgress(0, model.original.size)

@@ -30,21 +30,20 @@ from lms_desktop.client.programming.suites import (
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.tutor.tutor import question_autosave_names
 from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER
-from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import has_blob
+from tests.e2e.lab import has_blob, submit_file
 from tests.support.polling import eventually
 from tests.support.programs import write_files
 from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, switch_to
-from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
+from tests.views.grading_page import GradingScenario, grader, intervals, scenario, school
 
 __all__ = ["grader", "intervals", "scenario", "school"]
 
