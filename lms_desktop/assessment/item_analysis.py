@@ -12,6 +12,8 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 
 MIN_STUDENTS: Final = 5
 """A question's discrimination is reported only if at least this many students have a score for it."""
+_TYPED_ANSWER_OPTIONS: Final = 4
+"""A typed answer cannot be guessed, so it is given the chance score of a question with this many options."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +29,19 @@ class ItemStatistics:
     responses: tuple[ScoredResponse, ...] = ()
     difficulty: float | None = None
     discrimination: float | None = None
+
+    @property
+    def suggests_wrong_key(self) -> bool:
+        """Whether stronger students did worse, and the class did worse than it would have by guessing.
+
+        Negative discrimination alone is not enough: in one class, sampling noise gives it to some question of
+        many sound quizzes.
+        """
+        if self.difficulty is None or self.discrimination is None or self.discrimination >= 0:
+            return False
+        fields = self.responses[0].prompt.fields
+        chance = fmean(1 / (len(field.options) or _TYPED_ANSWER_OPTIONS) for field in fields)
+        return self.difficulty < chance
 
     def option_counts(self, field: AnswerField, position: int) -> Counter[int]:
         """Count how often each option ID of the field at `position` was chosen."""

@@ -10,7 +10,7 @@ from lms_desktop.assessment.attempt_scores import (
     counted_attempt,
     score_response,
 )
-from lms_desktop.assessment.item_analysis import analyse_items
+from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.client.quizzes.review import encode_review
@@ -50,6 +50,23 @@ def test_difficulty_discrimination_and_distractors() -> None:
     assert statistics[0].option_counts(attempts[0][0].prompt.fields[0], 0) == {0: 3, 1: 2, 2: 1}
     assert (statistics[3].difficulty, statistics[3].discrimination) == (1, None)
     assert analyse_items(attempts[:4])[0].discrimination is None
+
+
+@pytest.mark.parametrize(
+    ("kind", "average", "discrimination", "is_suspect"),
+    [
+        ("single_choice", 0.2, -0.1, True),
+        ("single_choice", 0.4, -0.5, False),
+        ("single_choice", 0.2, 0.1, False),
+        ("single_choice", 0.2, None, False),
+        ("true_false", 0.4, -0.1, True),
+        ("short_answer", 0.1, -0.1, True),
+    ],
+)
+def test_a_key_is_suspect_only_below_chance(
+    kind: str, average: float, discrimination: float | None, is_suspect: bool
+) -> None:
+    assert ItemStatistics((scored(kind, "0"),), average, discrimination).suggests_wrong_key == is_suspect
 
 
 @pytest.mark.parametrize("show_answers", [False, True])

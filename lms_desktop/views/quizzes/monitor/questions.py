@@ -173,7 +173,7 @@ class ItemAnalysisTab(QWidget):
         self._details.addWidget(
             ItemText("analysis.text", BLANK_MARKER.sub("…", row.item.text), row.item.images)
         )
-        if (row.statistics.discrimination or 0) < 0:
+        if row.statistics.suggests_wrong_key:
             self._details.addWidget(
                 Banner(_("Stronger students did worse on this question. Check its key."), "warning")
             )
