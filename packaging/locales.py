@@ -24,17 +24,36 @@ def is_main_region(locale: Locale) -> bool:
     return locale.territory == region and likely_script(locale) == script
 
 
+def number_conventions(locale: Locale) -> Locale:
+    """Return the locale whose separators to use: `locale` itself, unless CLDR has no number data for it.
+
+    CLDR then falls back to English separators, although schools write numbers as in their region's official
+    language. Babel does not say which values are fallbacks, so look for a locale that names no currency.
+    """
+    separators = (numbers.get_decimal_symbol(locale), numbers.get_group_symbol(locale))
+    if locale.currencies or separators != (".", ","):
+        return locale
+    languages = get_global("territory_languages").get(locale.territory, {})
+    for language in sorted(languages, key=lambda name: -languages[name]["population_percent"]):
+        tag = f"{language}_{locale.territory}"
+        is_official = languages[language]["official_status"] in ("official", "de_facto_official")
+        if is_official and localedata.exists(tag) and Locale.parse(tag).currencies:
+            return Locale.parse(tag)
+    return locale
+
+
 def describe(locale: Locale) -> list[str]:
     """Return the fields of `lms_desktop.locales.Locale`."""
     currencies = numbers.get_territory_currencies(locale.territory or "")
+    conventions = number_conventions(locale)
     return [
         str(locale),
         locale.display_name or locale.english_name or str(locale),
         locale.english_name or str(locale),
         likely_script(locale),
         locale.text_direction,
-        numbers.get_decimal_symbol(locale).replace("\N{ARABIC DECIMAL SEPARATOR}", "."),
-        re.sub("[\N{ARABIC COMMA}\N{REVERSED COMMA}]", ",", numbers.get_group_symbol(locale)),
+        numbers.get_decimal_symbol(conventions).replace("\N{ARABIC DECIMAL SEPARATOR}", "."),
+        re.sub("[\N{ARABIC COMMA}\N{REVERSED COMMA}]", ",", numbers.get_group_symbol(conventions)),
         numbers.get_currency_symbol(currencies[0], locale) if currencies else "",
     ]
 

@@ -49,6 +49,12 @@ _LOOKALIKES: Final = str.maketrans(
 )
 _EXPONENT: Final = re.compile(r" ?\^ ?(?:\{([^{}]*)\}|(\d*[-+]$|[-+]?\d+|[^\W\d]))")
 _SIMPLE_INDEX: Final = re.compile(r"(?<=[^\W\d]|\))_(?=\d|\w\b)")
+_NASAL_CONJUNCT: Final = re.compile("ङ्(?=[क-घ])|ञ्(?=[च-झ])|ण्(?=[ट-ढ])|न्(?=[त-ध])|म्(?=[प-भ])")
+"""Matches a Devanagari nasal before a stop of its own class, for which Hindi may write an anusvara."""
+_LIGATURES: Final = str.maketrans({"ß": "ss", "œ": "oe", "Œ": "Oe", "æ": "ae", "Æ": "Ae"})
+_WORD_HYPHEN: Final = re.compile(r"(?<=[^\W\d]{2})-(?=[^\W\d]{2})")
+_THOUSANDS_SPACE: Final = re.compile(r"(?<=\d) (?=\d{3}(?![\d/]))")
+_INNER_SPACE: Final = re.compile(r"(?P<between_numbers>\b\d+[.,]? (?=\d))|(?<=.) (?=.)")
 
 
 def keyboard_spelling(text: str) -> str:
@@ -99,6 +105,22 @@ def ungrouped_spelling(text: str) -> str:
 def lookalike_spelling(text: str) -> str:
     """Like `keyboard_spelling`, but also equate characters that look the same, as in `90°` and `90º`."""
     return keyboard_spelling(text.translate(_LOOKALIKES))
+
+
+def variant_spelling(text: str) -> str:
+    """Like `loose_spelling`, but also equate the letters that an orthography lets writers choose between."""
+    text = _NASAL_CONJUNCT.sub("\N{DEVANAGARI SIGN ANUSVARA}", text)
+    return loose_spelling(text.translate(_LIGATURES))
+
+
+def without_spacing(text: str) -> str:
+    """Remove the spaces inside a text, and the hyphens between its words.
+
+    A space between two numbers stays, because `1 1/2` is not `11/2`. So does one at either end, where a
+    wildcard may adjoin it: `* cat` does not describe `bobcat`.
+    """
+    text = _THOUSANDS_SPACE.sub("", _WORD_HYPHEN.sub("", text))
+    return _INNER_SPACE.sub(lambda space: space["between_numbers"] or "", text)
 
 
 def _compatibility_tag(character: str) -> str:

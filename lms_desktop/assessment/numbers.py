@@ -10,9 +10,10 @@ import unicodedata
 from collections.abc import Sequence
 from decimal import ROUND_DOWN, ROUND_HALF_UP, Context, Decimal
 from fractions import Fraction
-from typing import Final, NamedTuple
+from math import gcd
+from typing import Final, NamedTuple, get_args
 
-from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, NumberForm
 from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE, Locale
 from lms_desktop.text.folding import fold_digits
 
@@ -64,6 +65,11 @@ _NUMBER: Final = re.compile(
     r"(?P<bracket>[({])?(?P<exponent>[-+]?\d{1,3})(?(bracket)[)}])"
     rf"|(?P<plain>{_DECIMAL})) ?(?P<unit>(?![xX] ?\d|[eE][-+\d])(?:[^\d .,+\-*^/=<>(]|/[^\W\d]).*)?"
 )
+_UNIT_LIKE_PREFIX: Final = re.compile(r"(?<![^\W\d])([dhmT])[\s*·]+(?=[^\W\d])")
+"""Matches a factor of a unit whose symbol is also an SI prefix: the day, hour, metre or tesla.
+
+The separator after it matters, because `m N` is a metre newton and `mN` a millinewton (SI Brochure, 5.2).
+"""
 
 
 class Quantity(NamedTuple):
@@ -72,17 +78,26 @@ class Quantity(NamedTuple):
     Attributes:
         unit: Whatever text follows it, or the currency sign before it. It may change the meaning, as in "4π".
         figures: The numbers of significant figures that it may have: 2 to 4 for 1500, and none for 3/2.
+        form: The strictest form that accepts the way it is written.
     """
 
     value: Fraction
     unit: str
     figures: range
+    form: NumberForm
+
+    def has_form(self, form: NumberForm) -> bool:
+        """Return whether a question that asks for `form` accepts the way this number is written."""
+        strictest_first = get_args(NumberForm)
+        return strictest_first.index(self.form) <= strictest_first.index(form)
 
 
 def normalise_unit(unit: str) -> str:
     """Return the form in which units are compared. Case matters: mW is not MW."""
     unit = unicodedata.normalize("NFC", plain_digits(unit)).replace("\N{ARABIC TATWEEL}", "")
-    return re.sub(r"[\s*·^]", "", unit.translate(SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
+    unit = unit.translate(SUPERSCRIPTS).translate(_SIGNS)
+    unit = _UNIT_LIKE_PREFIX.sub("\\1\N{DOT OPERATOR}", unit)
+    return re.sub(r"[\s*·^]", "", unit).replace("µ", "μ")
 
 
 def plain_digits(text: str, locale: Locale = NO_LOCALE) -> str:
@@ -157,7 +172,20 @@ def parse_quantity(text: str, locale: Locale = NO_LOCALE, units: Sequence[str] =
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
     text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)
     text = _move_prefix(text, locale, units)
-    if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
+    if len(text) > MAX_ANSWER_LENGTH:
+        return None
+    if quantity := _read_normalised(text, locale):
+        return quantity
+    for unit in units:  # A listed unit may look like arithmetic, as the shilling sign in `500/=` does.
+        quantity = _read_normalised(text.removesuffix(unit), locale)
+        if quantity and not quantity.unit:
+            return quantity._replace(unit=unit)
+    return None
+
+
+def _read_normalised(text: str, locale: Locale) -> Quantity | None:
+    match = _NUMBER.fullmatch(text)
+    if match is None:
         return None
     whole = match["whole"]
     top = match["top"]
@@ -166,13 +194,29 @@ def parse_quantity(text: str, locale: Locale = NO_LOCALE, units: Sequence[str] =
         whole = mixed[1]
         top = mixed[2]
     digits = _plain_decimal(top or match["mantissa"] or match["plain"] or "1", locale)
+    bottom = _plain_decimal(match["bottom"] or "1", locale)
     try:
-        value = Fraction(digits) / Fraction(_plain_decimal(match["bottom"] or "1", locale))
+        value = Fraction(digits) / Fraction(bottom)
     except (ValueError, ZeroDivisionError):
         return None
     value = (value + int(whole or 0)) * Fraction(10) ** int(match["exponent"] or 0)
     figures = range(0) if top else _count_figures(digits)
-    return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "", figures)
+    form: NumberForm = "any"
+    if match["plain"]:
+        form = "digits"
+    elif match["mantissa"]:
+        form = "decimal"
+    elif top and _is_in_lowest_terms(digits, bottom, is_mixed=bool(whole)):
+        form = "simplified"
+    return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "", figures, form)
+
+
+def _is_in_lowest_terms(top: str, bottom: str, *, is_mixed: bool) -> bool:
+    if not (top.isdecimal() and bottom.isdecimal()):
+        return False
+    if is_mixed and int(top) > int(bottom):
+        return False
+    return int(bottom) > 1 and gcd(int(top), int(bottom)) == 1
 
 
 def _move_prefix(text: str, locale: Locale, units: Sequence[str]) -> str:

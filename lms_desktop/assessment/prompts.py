@@ -24,6 +24,12 @@ Line = Annotated[str, Meta(max_length=1_000)]
 ItemPoints = Annotated[int, Meta(ge=0, le=MAX_ITEM_POINTS)]
 """Hundredths of a point."""
 AlgebraicForm = Literal["any", "expanded", "collected", "factorised"]
+NumberForm = Literal["digits", "decimal", "simplified", "any"]
+"""How a number may be written, strictest first. Each form also accepts those before it.
+
+"digits" accepts `1500` and `1.5`. "decimal" adds scientific notation, "simplified" adds fractions and mixed
+numbers in lowest terms, and "any" adds what is still to be worked out, such as `56/7` and `10^3`.
+"""
 
 
 class ItemImage(Record):
@@ -51,6 +57,7 @@ class AnswerField(Record):
         percent_is_hundredths: "50%" is read as 0.5.
         significant_figures: How many are asked for, or 0.
         simplified: An expression must be simplified.
+        number_form: How a number must be written.
     """
 
     kind: Line
@@ -66,6 +73,7 @@ class AnswerField(Record):
     percent_is_hundredths: Annotated[bool, Since(2)] = False
     significant_figures: Annotated[Count, Since(2)] = 0
     simplified: Annotated[bool, Since(2)] = False
+    number_form: Annotated[NumberForm, Since(3)] = "any"
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:

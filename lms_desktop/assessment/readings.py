@@ -7,6 +7,7 @@ from lms_desktop.assessment.algebra.expressions import format_expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
 from lms_desktop.assessment.numbers import (
     ambiguous_separators,
+    format_figures,
     format_number,
     localise_numbers,
     parse_quantity,
@@ -22,6 +23,11 @@ FORM_TITLES: Final = {
     "expanded": N_("Expanded"),
     "collected": N_("Expanded, with like terms collected"),
     "factorised": N_("Factorised"),
+}
+_NUMBER_RULES: Final = {
+    "digits": N_("Do not use a fraction or a power of ten."),
+    "decimal": N_("Give a whole number or a decimal."),
+    "simplified": N_("Simplify your answer."),
 }
 _SEPARATOR_NOTES: Final = {
     (".", True): N_("Here the point separates thousands."),
@@ -83,6 +89,8 @@ def written_rules(field: AnswerField) -> str:
         rules.append(_("Required form: {form}.").format(form=_(FORM_TITLES[field.form])))
     if field.simplified:
         rules.append(_("Simplify your answer."))
+    if field.number_form != "any":
+        rules.append(_(_NUMBER_RULES[field.number_form]))
     if field.has_unit:
         rules.append(_("Include the unit."))
     if field.significant_figures:
@@ -102,11 +110,18 @@ def _read_number(text: str, field: AnswerField, locale: Locale) -> Reading:
 
 
 def _describe_number(text: str, field: AnswerField, locale: Locale) -> Reading:
+    rule = "" if field.number_form == "any" else _(_NUMBER_RULES[field.number_form])
     if not text.strip():
-        return Reading(_("Enter a number and its unit.") if field.has_unit else _("Enter a number."))
+        request = _("Enter a number and its unit.") if field.has_unit else _("Enter a number.")
+        return Reading(f"{request} {rule}".strip())
     typed = parse_quantity(text, locale, field.units)
+    if typed is None and field.number_form in ("digits", "decimal"):
+        return Reading(_("This is not a number. Write it like 12 or 1.5."), True)
     if typed is None:
         return Reading(_("This is not a number. Write it like 1.5, 3/2 or 3x10^8."), True)
+    if not typed.has_form(field.number_form):
+        warning = _("In this form, it cannot be marked automatically.")
+        return Reading(f"{rule} {warning}", True)
     quantity = accepted_quantity(typed, field)
     if quantity is None and field.has_unit and not field.units:
         quantity = typed
@@ -123,7 +138,10 @@ def _describe_number(text: str, field: AnswerField, locale: Locale) -> Reading:
         template = _("Read as {number}, unit {unit}")
     else:
         template = _("Read as {number}, with no unit") if field.has_unit else _("Read as {number}")
-    number = _localised(format_number(quantity.value, 15), locale)
+    if field.significant_figures and quantity.value and quantity.figures:  # Trailing zeros affect the score.
+        number = _localised(format_figures(quantity.value, quantity.figures[0]), locale)
+    else:
+        number = _localised(format_number(quantity.value, 15), locale)
     return Reading(with_separator_notes(template.format(number=number, unit=quantity.unit), text, locale))
 
 

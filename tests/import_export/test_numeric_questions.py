@@ -1,16 +1,20 @@
 """Importers set a numeric question's settings to match the source, and exports keep them."""
 
 import re
+from typing import get_args
 
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.items import PracticeHint, QuizItem
+from lms_desktop.assessment.prompts import NumberForm, Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
+from lms_desktop.import_export.questions.moodle_export import MoodleExport
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.wire import required_version
 from tests.support.numeric_questions import HALF, METRES, check, number
 from tests.support.question_formats import only, percent, read, write_moodle_xml
@@ -94,7 +98,7 @@ def test_a_moodle_backup_keeps_its_unit_handling() -> None:
     </question></questions></question_category></question_categories>"""
     (result,) = read_backup_questions(xml.encode(), lambda *_address: None).questions
     assert result.item
-    assert result.item.body == number("4", units=(NumericUnit("m"),), unit_penalty=HALF)
+    assert result.item.body == number("4", units=(NumericUnit("m"),), unit_penalty=HALF, form="decimal")
     assert result.notes == ("Students type the unit after the number.",)
 
 
@@ -114,7 +118,7 @@ def test_a_moodle_backup_keeps_its_unit_handling() -> None:
     ids=["gift", "cloze", "canvas", "canvas with bounds", "qti21"],
 )
 def test_a_relative_tolerance_stays_relative(source: str) -> None:
-    assert imported(source) == number("200", "1%")
+    assert imported(source) == number("200", "1%", form="decimal")
 
 
 def test_an_uneven_relative_tolerance_becomes_its_range() -> None:
@@ -202,3 +206,29 @@ def test_a_school_that_is_not_updated_gets_ranges_and_is_told() -> None:
     assert percent(fitted, ["0.04545 m", "9.81"]) == 100
     assert percent(fitted, ["0.04546 m", "9.8"]) == 0
     assert content_key(replace(fitted, name="Imported before the update")) == content_key(item)
+
+
+def test_an_imported_number_is_a_fraction_only_if_its_key_is() -> None:
+    division, half = read_questions("What is 56 ÷ 7? {#8}\n\nHalve 3. {#3/2}".encode())
+    assert division.item.review(Response(0, ("8",)), 100).points == 100
+    assert division.item.review(Response(0, ("56/7",)), 100).points is None
+    assert half.item.review(Response(0, ("3/2",)), 100).points == 100
+
+
+@pytest.mark.parametrize("form", get_args(NumberForm))
+def test_the_form_survives_an_export(form: NumberForm) -> None:
+    export = MoodleExport()
+    export.add([QuizItem("How many?", Numeric((NumericAnswer("8"),), form=form))])
+    (result,) = read_questions(export.to_bytes())
+    assert result.item.body.form == form
+
+
+def test_rules_version_2_loses_only_the_form_and_recognises_the_question_later() -> None:
+    def question(form: NumberForm) -> QuizItem:
+        body = Numeric((NumericAnswer("8"),), significant_figures=1, form=form)
+        return QuizItem("How many?", body, hints=(PracticeHint("Count.", body=body),), skills=("Counting",))
+
+    stored, notes = fit_to_school(question("decimal"), 2)
+    assert stored == question("any")
+    assert "Any form" in notes[0]
+    assert content_key(stored) == content_key(question("decimal"))

@@ -5,11 +5,15 @@ required form.
 """
 
 import re
+from collections.abc import Callable
+from contextlib import suppress
 from fractions import Fraction
-from typing import Annotated, Final
+from typing import Annotated, Final, Self
 
 from msgspec import Meta
+from msgspec.structs import replace
 
+from lms_desktop.assessment.algebra.ambiguity import other_readings, reread_numbers
 from lms_desktop.assessment.algebra.comparison import (
     Domain,
     is_collected,
@@ -17,7 +21,7 @@ from lms_desktop.assessment.algebra.comparison import (
     is_factorised,
     matches,
 )
-from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression
+from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression, format_expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
 from lms_desktop.assessment.algebra.simplification import is_simplified
 from lms_desktop.assessment.numbers import plain_digits
@@ -35,6 +39,7 @@ from lms_desktop.assessment.types.base import (
 )
 from lms_desktop.assessment.types.numeric import require_unambiguous
 from lms_desktop.i18n import N_, _
+from lms_desktop.locales import Locale
 from lms_desktop.wire import Since
 
 _LETTERS: Final = "A-Za-zΑ-ω\u0621-\u064a\u0904-\u0939"  # Latin, Greek, Arabic, Devanagari
@@ -57,6 +62,11 @@ class Algebraic(ItemBody, tag="algebraic"):
     form: AlgebraicForm = "any"
     domains: Annotated[tuple[tuple[Line, Domain], ...], Meta(max_length=500), Since(2)] = ()
     simplified: Annotated[bool, Since(2)] = False
+
+    @classmethod
+    def new(cls, supports: Callable[[object], bool]) -> Self:
+        body = cls(simplified=True)
+        return body if supports(body) else cls()
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -84,6 +94,11 @@ class Algebraic(ItemBody, tag="algebraic"):
         except UnreadableExpressionError as error:
             raise InvalidItemError(error.message, location=location, hint=error.hint) from error
         require_unambiguous(*re.findall(r"[\d.,]+", answer.text))
+        if other := reread_numbers(answer.text, self.names):
+            raise InvalidItemError(
+                _("“{text}” can be read in two ways").format(text=location),
+                hint=_("Write {first} or {second}.").format(first=other, second=format_expression(key)),
+            )
         if not matches(key, key, self.domains):
             raise InvalidItemError(
                 _("The answer has too few real values to be compared"),
@@ -102,9 +117,55 @@ class Algebraic(ItemBody, tag="algebraic"):
         if not response.value().strip():
             return Evaluation(Fraction(0))
         try:
-            typed = parse_expression(response.value(), self.names, response.number_locale)
+            result = self._score(response.value(), response.number_locale)
         except UnreadableExpressionError as error:
             return needs_review(error.message)
+        if result.fraction is None or result.fraction == 1:
+            return result
+        doubt = self._find_ambiguity(response.value(), response.number_locale, result.fraction)
+        return needs_review(doubt) if doubt else result
+
+    def _find_ambiguity(self, text: str, locale: Locale, earned: Fraction) -> str:
+        """Return why another reading of the response or the key could earn more, or "" if none could."""
+        doubt = ""
+        for reading in other_readings(text, self.names):
+            if self._has_better_value(reading, locale, earned):
+                doubt = _("It can also be read as {expression}.").format(expression=reading)
+        reread = self._with_keys_reread()
+        if reread != self and reread._has_better_value(text, locale, earned):
+            doubt = _("The accepted answer can be read in two ways. Correct the key.")
+        if doubt and self._has_better_value(text, locale, earned):
+            return ""  # The first reading has that value too, so it lost credit for its form.
+        return doubt
+
+    def with_explicit_keys(self) -> Self:
+        """Return a copy in which each ambiguous key is spelled out as it is scored."""
+        answers = list(self.answers)
+        for index, answer in enumerate(answers):
+            with suppress(UnreadableExpressionError):  # `validate` reports it.
+                key = parse_expression(answer.text, self.names)
+                if reread_numbers(answer.text, self.names):
+                    answers[index] = replace(answer, text=format_expression(key))
+        return replace(self, answers=tuple(answers))
+
+    def _with_keys_reread(self) -> Self:
+        """Return a copy with the second reading of each ambiguous key. Earlier releases saved such keys."""
+        answers = (
+            replace(answer, text=reread_numbers(answer.text, self.names) or answer.text)
+            for answer in self.answers
+        )
+        return replace(self, answers=tuple(answers))
+
+    def _has_better_value(self, text: str, locale: Locale, earned: Fraction) -> bool:
+        try:
+            # Rewriting a text changes its form, so only the values are compared.
+            fraction = replace(self, form="any", simplified=False)._score(text, locale).fraction
+        except UnreadableExpressionError:
+            return False
+        return fraction is not None and fraction > earned
+
+    def _score(self, text: str, locale: Locale) -> Evaluation:
+        typed = parse_expression(text, self.names, locale)
         doubt = ""
         for answer in self.answers:
             key = parse_expression(answer.text, self.names)

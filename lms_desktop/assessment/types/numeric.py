@@ -3,6 +3,7 @@
 The response earns the credit of the first accepted answer whose range contains it.
 """
 
+from collections.abc import Callable
 from fractions import Fraction
 from functools import lru_cache
 from typing import Annotated, Final, Self
@@ -19,7 +20,7 @@ from lms_desktop.assessment.numbers import (
     parse_quantity,
     round_to_figures,
 )
-from lms_desktop.assessment.prompts import PARTS, AnswerField, Line, Markdown, Response
+from lms_desktop.assessment.prompts import PARTS, AnswerField, Line, Markdown, NumberForm, Response
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     Credit,
@@ -142,8 +143,8 @@ class NumericUnit(Record):
 class Numeric(ItemBody, tag="numeric"):
     """A question that is answered with a number.
 
-    Staff must review a response that is not a number, or whose number is followed by anything but an accepted
-    unit or percent sign.
+    Staff must review a response that is not a number in the required `form`, or whose number is followed by
+    anything but an accepted unit or percent sign. The student is warned of each while typing.
 
     Attributes:
         units: Empty if the answer has no unit.
@@ -164,6 +165,12 @@ class Numeric(ItemBody, tag="numeric"):
     percent_is_hundredths: Annotated[bool, Since(2)] = False
     significant_figures: Annotated[Int64 | None, Since(2)] = None
     figures_penalty: Annotated[Penalty, Since(2)] = FULL_CREDIT
+    form: Annotated[NumberForm, Since(3)] = "any"
+
+    @classmethod
+    def new(cls, supports: Callable[[object], bool]) -> Self:
+        body = cls(form="simplified")
+        return body if supports(body) else cls()
 
     def fields(self) -> tuple[AnswerField, ...]:
         field = AnswerField(
@@ -173,6 +180,7 @@ class Numeric(ItemBody, tag="numeric"):
             units=tuple(sorted({unit.name for unit in self.units})),
             percent_is_hundredths=self.percent_is_hundredths,
             significant_figures=self.significant_figures or 0,
+            number_form=self.form,
         )
         return (field,)
 
@@ -195,6 +203,14 @@ class Numeric(ItemBody, tag="numeric"):
                 ),
                 hint=_("Leave it empty to accept any number of figures."),
             )
+        (solution,) = self.solution()
+        shown = parse_quantity(solution, DECIMAL_COMMA)
+        if shown and not shown.has_form(self.form):
+            raise InvalidItemError(
+                _("The answer is not in the required form"),
+                location=solution[:40],
+                hint=_("Rewrite it, or accept any form."),
+            )
 
     def evaluate(self, response: Response) -> Evaluation:
         if not response.value().strip():
@@ -209,6 +225,8 @@ class Numeric(ItemBody, tag="numeric"):
         if quantity is None:
             reason = _("“{text}” follows the number, and is not an accepted unit.")
             return needs_review(reason.format(text=typed.unit))
+        if not typed.has_form(self.form):
+            return needs_review(_("The number is not written in the required form."))
         multipliers = {normalise_unit(unit.name): unit.multiplier for unit in self.units}
         multiplier = exact_number(multipliers.get(normalise_unit(quantity.unit), "1"))
         for answer in self.answers:
@@ -251,7 +269,7 @@ class Numeric(ItemBody, tag="numeric"):
     def with_ranges_only(self) -> "Numeric":
         """Return an approximation of the question that uses only absolute tolerances.
 
-        Moodle and rules version 1 have neither relative tolerances nor significant figures.
+        Moodle and rules version 1 have no setting for relative tolerances, significant figures or the form.
         """
         answers = tuple(answer.as_range(self.significant_figures) for answer in self.answers)
         return Numeric(answers, self.units, self.unit_penalty, self.is_percentage)

@@ -14,6 +14,8 @@ from lms_desktop.assessment.keyboard import (
     lookalike_spelling,
     loose_spelling,
     ungrouped_spelling,
+    variant_spelling,
+    without_spacing,
 )
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.prompts import (
@@ -41,6 +43,9 @@ _SEATED_HAMZA: Final = re.compile("[\u0624\u0626]|\u064a\u0652?\u0621")
 """A hamza on waw or yeh, or after yeh. Countries differ in which of them a word takes."""
 _OPERATOR: Final = r"[-+*/^=<>±×÷·%&|:;()\[\]{}←-⋿]|!="  # The range has Unicode's arrows and operators.
 _OPERATOR_SPACE: Final = re.compile(rf" ?({_OPERATOR}) ?")
+_FULL_STOPS: Final = (
+    ".\N{DEVANAGARI DANDA}\N{ARABIC FULL STOP}\N{IDEOGRAPHIC FULL STOP}\N{ETHIOPIC FULL STOP}"
+)
 
 _Spelling = Callable[[str], str]
 
@@ -82,6 +87,14 @@ class ShortAnswer(ItemBody, tag="short_answer"):
                 if similar is not None and similar.credit > (answer.credit if answer else 0):
                     reason = _("It differs from “{answer}” only in how its symbols are written.")
                     return needs_review(reason.format(answer=similar.text))
+            for key in self.answers:
+                if key is answer:
+                    break  # A later answer would lose to this one even if it were typed exactly.
+                if key.credit > (answer.credit if answer else 0) and self._is_near_miss(typed, key.text):
+                    reason = _(
+                        "It differs from “{answer}” only in spacing, a final stop or a spelling variant."
+                    )
+                    return needs_review(reason.format(answer=key.text))
         if answer is None:
             return Evaluation(Fraction(0))
         return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
@@ -117,6 +130,24 @@ class ShortAnswer(ItemBody, tag="short_answer"):
                 if any(self._accepts(list(map(spell, literals)), spell(text)) for spell in spellings):
                     return answer
         return None
+
+    def _is_near_miss(self, typed: str, key: str) -> bool:
+        """Return whether two texts match apart from spacing, a final stop and equivalent spellings."""
+        typed = _tidy(typed).rstrip(_FULL_STOPS).strip()
+        literals = self.literals(_tidy(key).rstrip(_FULL_STOPS).strip())
+        if not any(literals):  # The stop is all that the key asks for.
+            return False
+        spellings: list[_Spelling] = [str]
+        if not (typed.isascii() and key.isascii()):
+            for spell in (variant_spelling, ungrouped_spelling, lookalike_spelling):
+                spellings += self._spellings(spell)
+        for spell in spellings:
+            parts = list(map(spell, literals))
+            if self._accepts(parts, spell(typed)):
+                return True
+            if self._accepts(list(map(without_spacing, parts)), without_spacing(spell(typed))):
+                return True
+        return False
 
     def _accepts(self, literals: list[str], typed: str) -> bool:
         if not self.case_sensitive:

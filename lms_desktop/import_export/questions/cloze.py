@@ -18,7 +18,12 @@ from lms_desktop.assessment.types.numeric import (
 )
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from lms_desktop.import_export.questions.conversion import percent_credit, range_answer, unsupported
+from lms_desktop.import_export.questions.conversion import (
+    decimal_question,
+    percent_credit,
+    range_answer,
+    unsupported,
+)
 from lms_desktop.import_export.questions.html_text import TextImporter
 
 CLOZE: Final = re.compile(r"\{(\d*):([A-Z_]+):((?>(?:[^\\{}]++|\\\}|(?!\{\d*:[A-Z_]+:)[^}])+))\}")
@@ -44,7 +49,7 @@ def _read_blank(kind: str, source: str, texts: TextImporter) -> ShortAnswer | Nu
             credit = FULL_CREDIT if weight == "=" else percent_credit(weight.strip("%") or "0")
             answers.append(WeightedAnswer(text.strip(), credit, texts.convert(feedback)))
     if kind in ("NUMERICAL", "NM"):
-        return Numeric(tuple(map(read_numeric_answer, answers)))
+        return decimal_question(map(read_numeric_answer, answers))
     if kind in ("SHORTANSWER", "SA", "MW", "SHORTANSWER_C", "SAC", "MWC"):
         return moodle_short_answer(
             [replace(answer, text=unescape(answer.text)) for answer in answers], kind.endswith("C")

@@ -1,6 +1,6 @@
 """What all importers share: the result for one question, and number conversions."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from fractions import Fraction
 from hashlib import sha256
 from typing import NamedTuple
@@ -8,7 +8,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import QuizItem, normalise_category
-from lms_desktop.assessment.numbers import format_number
+from lms_desktop.assessment.numbers import format_number, parse_quantity
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
 from lms_desktop.assessment.types.blanks import FillInBlanks
 from lms_desktop.assessment.types.numeric import MAX_FIGURES, Numeric, NumericAnswer, exact_number
@@ -17,7 +17,7 @@ from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
 from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
 from lms_desktop.import_export.report import ImportStatus
-from lms_desktop.wire import encode, required_version
+from lms_desktop.wire import at_version, encode, required_version
 
 
 class ConvertedItem(NamedTuple):
@@ -49,6 +49,7 @@ def content_key(item: QuizItem) -> bytes:
     before a school's update is therefore still recognised afterwards, unless the new import adds hints.
     """
     item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
+    item = replace(item, hints=at_version(item.hints, 2))  # Sub-questions have numeric settings too.
     return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
 
 
@@ -65,6 +66,19 @@ def map_numeric(item: QuizItem, change: Callable[[Numeric, int], Numeric]) -> Qu
     return replace(item, body=replace(item.body, blanks=blanks))
 
 
+def decimal_question(answers: Iterable[NumericAnswer]) -> Numeric:
+    """Return a numeric question that accepts no fractions, as in Moodle, Canvas and QTI.
+
+    A hand-written file may have a fraction as a key all the same. Students may then write it as the key does.
+    """
+    body = Numeric(tuple(answers), form="decimal")
+    for answer in body.answers:
+        key = parse_quantity(answer.value)
+        if key and not key.has_form(body.form):
+            body = replace(body, form=key.form)
+    return body
+
+
 def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem | None, tuple[str, ...]]:
     """Remove the features of a question that a school at an older `rules_version` cannot store.
 
@@ -72,9 +86,13 @@ def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem |
     """
     if item is None or required_version(item) <= rules_version:
         return item, ()
-    notes = []
+    notes: list[str] = []
 
     def simplify(body: Numeric, _blank: int) -> Numeric:
+        if body.form != "any":
+            notes.append(_("Any form of the number is accepted, such as 56/7 for 8."))
+        if rules_version >= 2:
+            return at_version(body, rules_version)
         if any(answer.is_relative for answer in body.answers):
             notes.append(_("A tolerance in percent became a fixed one."))
         if body.significant_figures:
@@ -83,16 +101,25 @@ def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem |
             notes.append(_("Answers with a percent sign will need review."))
         return body.with_ranges_only()
 
-    if item.hints or item.skills:
-        notes.append(_("Hints and skills were left out."))
-    if item.attribution:
-        notes.append(_("The source and licence were added to the question text."))
-    simplified = replace(item.without_hints().with_attribution_in_text(), skills=())
+    if rules_version >= 2:
+        simplified = replace(item, hints=at_version(item.hints, rules_version))
+    else:
+        simplified = replace(item.without_hints().with_attribution_in_text(), skills=())
+        notes += _describe_lost_practice_fields(item)
     simplified = map_numeric(simplified, simplify)
     advice = _("Update every computer in the school to keep all of its settings.")
     if required_version(simplified) > rules_version:
         return None, (_("This school cannot store the question yet."), advice)
     return simplified, (*dict.fromkeys(notes), advice)
+
+
+def _describe_lost_practice_fields(item: QuizItem) -> list[str]:
+    notes = []
+    if item.hints or item.skills:
+        notes.append(_("Hints and skills were left out."))
+    if item.attribution:
+        notes.append(_("The source and licence were added to the question text."))
+    return notes
 
 
 def convert_item(

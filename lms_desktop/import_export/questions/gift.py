@@ -33,6 +33,7 @@ from lms_desktop.import_export.questions.cloze import (
 from lms_desktop.import_export.questions.conversion import (
     ConvertedItem,
     convert_item,
+    decimal_question,
     percent_credit,
     source_label,
     unsupported,
@@ -125,7 +126,7 @@ class _GiftParser:
         if not source:
             return Essay()
         if source.startswith("#"):
-            return Numeric(tuple(map(read_numeric_answer, self._answers(source[1:]))))
+            return decimal_question(map(read_numeric_answer, self._answers(source[1:])))
         if "~" in source:
             answers = self._answers(re.sub(r"~=(?=\s*[^\s~])", "=", source), unmarked=0)
             options = tuple(replace(answer, text=self.text(answer.text)) for answer in answers)

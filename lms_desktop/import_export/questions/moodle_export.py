@@ -7,6 +7,7 @@ from fractions import Fraction
 from html import escape
 
 from lxml import etree
+from msgspec.structs import replace
 
 from lms_desktop.assessment.items import PracticeHint, QuizItem, used_images
 from lms_desktop.assessment.numbers import format_number
@@ -226,7 +227,9 @@ class _MoodleWriter:
         The full settings are written to an element that Moodle ignores, so that this app can import them
         again.
         """
-        simplified = body.with_ranges_only()
+        simplified = replace(body.with_ranges_only(), form="decimal")
+        if body.form == "digits":
+            self.notes.append(_("Moodle will also accept scientific notation."))
         if body.significant_figures:
             self.notes.append(_("Significant figures became a tolerance, and are not counted."))
         if body.is_percentage or body.percent_is_hundredths:

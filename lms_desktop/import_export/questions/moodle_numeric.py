@@ -20,6 +20,7 @@ def write_numeric_settings(question: Element, body: Numeric, blank: int = 0) -> 
     settings = etree.SubElement(question, _TAG, blank=str(blank))
     settings.set("unitpenalty", str(body.unit_penalty))
     settings.set("figurespenalty", str(body.figures_penalty))
+    settings.set("form", body.form)
     if body.significant_figures:
         settings.set("figures", str(body.significant_figures))
     if body.is_percentage:
@@ -58,4 +59,5 @@ def read_numeric_settings(question: Element, body: Numeric, blank: int = 0) -> N
         percent_is_hundredths=settings.get("percent") == "hundredths",
         significant_figures=None if figures is None else int(figures),
         figures_penalty=int(settings.get("figurespenalty")),
+        form=settings.get("form", "any"),
     )

@@ -28,6 +28,7 @@ from lms_desktop.import_export.questions.cloze import moodle_short_answer, read_
 from lms_desktop.import_export.questions.conversion import (
     ConvertedItem,
     convert_item,
+    decimal_question,
     map_numeric,
     percent_credit,
     source_label,
@@ -187,7 +188,8 @@ class _MoodleParser:
             self._texts.notes.append(
                 _("The unit penalty is a share of the answer's credit, not of all points.")
             )
-        return Numeric(tuple(map(read_numeric_answer, answers)), units, round(penalty * FULL_CREDIT))
+        body = decimal_question(map(read_numeric_answer, answers))
+        return replace(body, units=units, unit_penalty=round(penalty * FULL_CREDIT))
 
     def _drop_downs(self, source: str) -> tuple[str, FillInBlanks]:
         choices = [

@@ -20,10 +20,11 @@ from lms_desktop.assessment.types.blanks import blank_marker
 from lms_desktop.assessment.types.categorisation import Categorisation, Category
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
-from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, exact_number, require_unambiguous
+from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number, require_unambiguous
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.conversion import (
+    decimal_question,
     margin_answer,
     range_answer,
     rounding_digits,
@@ -189,7 +190,7 @@ class _Qti12Parser:
         is_relative = "%" in tolerance or self._item.xpath(".//answer_tolerance/@margin_type = 'percent'")
         answer = margin_answer(value, exact_number(tolerance.rstrip("%")), is_relative=is_relative)
         self._texts.notes.append(_("Every student gets the same numbers instead of random ones."))
-        return QuizItem(self._texts.convert(html), Numeric((answer,)))
+        return QuizItem(self._texts.convert(html), decimal_question([answer]))
 
     def _with_feedback(self, item: QuizItem) -> QuizItem:
         item = replace(

@@ -33,7 +33,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
-from lms_desktop.import_export.questions.conversion import map_numeric, unsupported
+from lms_desktop.import_export.questions.conversion import decimal_question, map_numeric, unsupported
 from lms_desktop.import_export.questions.html_text import TextImporter
 from lms_desktop.wire import encode
 
@@ -218,7 +218,7 @@ class _Prober:
             expected = Evaluation(credit_fraction(measured.credit), (measured.feedback,))
             if any(Numeric(tuple(answers)).evaluate(end) != expected for end in ends):
                 answers.insert(0, replace(answer, credit=measured.credit, feedback=measured.feedback))
-        return Numeric(tuple(dict.fromkeys(answers)))
+        return decimal_question(dict.fromkeys(answers))
 
     def blanks(self) -> FillInBlanks:
         shares = [

@@ -79,6 +79,7 @@ def test_the_editor_explains_bad_settings_and_saves_good_ones(omar: Actor, cours
         unit_penalty=FULL_CREDIT,
         percent_is_hundredths=True,
         significant_figures=3,
+        form="simplified",
     )
 
 
@@ -155,6 +156,8 @@ def test_a_school_that_is_not_updated_keeps_to_the_old_settings(
     omar.choose_menu_item("bank.new", "bank.new.numeric")
     omar.wait_for_text("Percent sign")
     assert "Significant figures" not in omar.visible_text()
+    assert "Required form" not in omar.visible_text()
+    assert required_version(omar.dialog("item_dialog").key.editor.value()) == 1
     assert omar.find("item_dialog.percent").count() == 2
 
 

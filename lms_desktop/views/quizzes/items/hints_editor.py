@@ -81,7 +81,7 @@ class HintsEditor(QWidget):
         for kind in MARKED_TYPES:
             action = menu.addAction(_(kind.LABEL))
             action.setObjectName(f"{_NAME}.add.{kind.kind()}")
-            action.triggered.connect(lambda _checked, kind=kind: self._add(kind()))
+            action.triggered.connect(lambda _checked, kind=kind: self._add(kind.new(supports)))
         self._add_question.setMenu(menu)
         self._up = button(_("Move up"), f"{_NAME}.up", on_click=partial(self._move, -1))
         self._down = button(_("Move down"), f"{_NAME}.down", on_click=partial(self._move, 1))

@@ -136,7 +136,7 @@ class BlanksEditor(BodyEditor):
                 _(title),
                 f"{self.prefix}.add.{kind.kind()}",
                 icon_name="plus",
-                on_click=partial(self._insert, Blank(kind())),
+                on_click=partial(self._insert, Blank(kind.new(self.supports))),
             )
             for kind, (title, _editor) in BLANK_EDITORS.items()
         )
@@ -184,7 +184,8 @@ class BlanksEditor(BodyEditor):
                 if isinstance(blank.body, Numeric)
                 else WeightedAnswer(answer, FULL_CREDIT)
             )
-            blank = Blank(type(blank.body)((key,)))
+            keys = "options" if isinstance(blank.body, SingleChoice) else "answers"
+            blank = Blank(replace(blank.body, **{keys: (key,)}))
         self._append(blank)
         self.question_text.insertPlainText(blank_marker(len(self._blanks)))
 

@@ -35,6 +35,12 @@ _PERCENT_TITLES = {
     "number": N_("Read 50% as 50"),
     "hundredths": N_("Read 50% as 0.5"),
 }
+_FORM_TITLES = {
+    "simplified": N_("Simplified: 3.5 or 7/2, but not 14/4"),
+    "decimal": N_("No fractions: 3.5 or 3.5e6"),
+    "digits": N_("No fractions or powers of ten: 3.5"),
+    "any": N_("Any form, even 56/7 for 8"),
+}
 
 
 def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
@@ -125,6 +131,9 @@ class NumericEditor(BodyEditor):
         self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title, self.number_locale))
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
+        if self.supports(Numeric(form="simplified")):
+            title = _("Required form")
+            self.bind("form", ChoiceInput(f"{self.prefix}.form", title, _FORM_TITLES), title)
 
         self._unit = self._drop_down("unit", _("Unit"), _UNIT_TITLES, _unit_choice(body))
         self._unit_penalty = CreditInput(
@@ -172,9 +181,11 @@ class NumericEditor(BodyEditor):
     def lock_prompt(self) -> None:
         """Restrict the editor to corrections of a published answer key.
 
-        Staff can accept more spellings of a unit, but cannot change the significant figures or start to
-        require a unit.
+        Staff can accept more spellings of a unit, but cannot change the form or the significant figures, or
+        start to require a unit.
         """
+        if "form" in self._inputs:
+            self._inputs["form"].setEnabled(False)
         self._figures.setEnabled(False)
         if self._unit.value() != "required":
             self._unit.removeItem(self._unit.findData("required"))

@@ -1,0 +1,45 @@
+"""Finds what else the writer of an expression may have meant.
+
+The parser gives every text one reading, but school notation has several conventions. These functions rewrite
+a text so that the parser follows another one. A second reading never earns credit by itself: it only sends an
+answer to staff.
+"""
+
+import re
+from fractions import Fraction
+from typing import Final
+
+from lms_desktop.assessment.numbers import plain_digits
+
+_E_NOTATION: Final = re.compile(r"(?<![\d.,])(\d[\d.,]*)e([-−+]\d+)")
+_POINT_AS_TIMES: Final = re.compile(r"(?<=\d)\.(?=10 ?(?:(?:\^|\*\*) ?[({]?[-−+]?\d|[⁰¹²³⁴-⁹⁻⁺]))")
+_RECURRING_DECIMAL: Final = re.compile(r"(\d+)[.,](\d*)\((\d+)\)")
+_IMPLICIT_PRODUCT: Final = re.compile(r"(?<=[/÷^√]) ?([-−]?[\w.,]+(?:\([^()]*\))?(?:\^\d+)?)")
+
+
+def reread_numbers(text: str, variables: tuple[str, ...]) -> str | None:
+    """Rewrite the numbers that the parser takes for arithmetic, or return None if there are none.
+
+    These are scientific notation (`2e-3`, and `3.10^8` as in France) and recurring decimals (`0,(3)`).
+    """
+    text = plain_digits(text)
+    reread = _POINT_AS_TIMES.sub("*", text)
+    reread = _RECURRING_DECIMAL.sub(_as_fraction, reread)
+    if "e" not in variables:
+        reread = _E_NOTATION.sub(r"(\1*10^(\2))", reread)
+    return None if reread == text else reread
+
+
+def other_readings(text: str, variables: tuple[str, ...]) -> list[str]:
+    """Return the result of `reread_numbers`, and the text with implicit products binding most tightly.
+
+    In the latter, `1/2x` is `1/(2x)` and `e^2x` is `e^(2x)`. It may be malformed, or mean the same as `text`.
+    """
+    readings = (reread_numbers(text, variables), _IMPLICIT_PRODUCT.sub(r"(\1)", text))
+    return [reading for reading in readings if reading and reading != text]
+
+
+def _as_fraction(decimal: re.Match[str]) -> str:
+    whole, fixed, period = decimal.groups()
+    shifted = int(whole + fixed) + Fraction(int(period), 10 ** len(period) - 1)
+    return f"({shifted / 10 ** len(fixed)})"
