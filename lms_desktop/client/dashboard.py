@@ -3,9 +3,13 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from lms_desktop.client.audit.retention import load_retention_reminder
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.grading.grading_list import awaits_marks, load_grading_list
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
 from lms_desktop.client.machines.machines import load_overview
@@ -19,6 +23,7 @@ from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
 from lms_desktop.school.people.people import list_people
+from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
     ProgressRow,
@@ -138,8 +143,9 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     classes = [row for row in courses if row.is_staff and row.students and not row.archived]
+    summaries = await session.query(list_grading_summaries, user_id, accommodations)
     return InstructorOverview(
-        to_grade=await session.query(list_grading_summaries, user_id, accommodations),
+        to_grade=[await _count_unmarked_answers(session, summary) for summary in summaries],
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
         unanswered_count=unanswered_count,
         missing=await session.query(list_missing_submissions, user_id, now, accommodations),
@@ -174,6 +180,25 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         retention_reminder=await load_retention_reminder(session),
         is_sole_administrator=administrators < 2,
         teaching=await load_instructor_overview(session),
+    )
+
+
+async def _count_unmarked_answers(session: Session, summary: GradingSummaryRow) -> GradingSummaryRow:
+    """Count a quiz's draft grade as work to grade while one of its answers awaits a mark.
+
+    Grades are encrypted, so the node cannot tell such a draft from one that is ready for release.
+    """
+    if not summary.drafts or not await session.query(get_quiz, summary.assignment):
+        return summary
+    try:
+        grading_list = await load_grading_list(session, assignment=summary.assignment)
+    except (CannotDecryptError, NodeRequestError):
+        return summary  # Its drafts keep it on the dashboard, and its own page explains the error.
+    drafts = [row for row in grading_list.rows if row.has_draft_grade and not row.exempt]
+    unmarked = [row for row in drafts if row.saved_grade and awaits_marks(row.saved_grade)]
+    uncounted = [row for row in unmarked if not (row.is_outdated or row.has_script_change)]
+    return replace(
+        summary, to_grade=summary.to_grade + len(uncounted), drafts=max(0, summary.drafts - len(unmarked))
     )
 
 

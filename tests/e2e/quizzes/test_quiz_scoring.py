@@ -8,8 +8,10 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.dashboard import load_instructor_overview
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading import response_sources
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
@@ -18,7 +20,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import start_attempt
-from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions, replace_answer_key
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -32,7 +34,7 @@ from tests.e2e.lab import Classroom
 from tests.support.exams import open_exam, write_essay
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quiz_items import answers, sample_quiz
 
 
 async def submit_essay(room: Classroom) -> QuizRow:
@@ -156,5 +158,30 @@ def test_a_batch_commits_in_order_around_a_rejected_command(classroom: Classroom
         assert (len(batch.sent), batch.pending_count) == (count, 0)
         assert [name for name, _reason in batch.rejected] == ["7"]
         assert (await load_quiz(staff, quiz.assignment)).withdrawn == (0,)
+
+    asyncio.run(run())
+
+
+def test_an_answer_that_needs_review_after_a_correction_is_to_grade_again(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    student = classroom.students[0]
+
+    async def score_and_count(quiz: QuizRow) -> dict[str, int]:
+        await QuizScorer(staff, quiz.assignment).score()
+        summaries = (await load_instructor_overview(staff)).to_grade
+        (summary,) = (row for row in summaries if row.assignment == quiz.assignment)
+        return {"to grade": summary.to_grade, "drafts": summary.drafts}
+
+    async def run() -> None:
+        key = sample_quiz("short_answer")
+        quiz = await open_exam(staff, classroom.course, key=key)
+        attempt = await start_attempt(student, quiz.assignment)
+        attempt.answer(Response(0, ("Olisipo.",)))
+        await student.wait_for_outcome(await attempt.submit(), "")
+        assert await score_and_count(quiz) == {"to grade": 0, "drafts": 1}
+        await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+        corrected = key.corrected(0, replace(key.items[0], body=ShortAnswer(answers(Olisipo=100))))
+        await replace_answer_key(staff, quiz, await load_staff_questions(staff, quiz), corrected)
+        assert await score_and_count(quiz) == {"to grade": 1, "drafts": 0}
 
     asyncio.run(run())
