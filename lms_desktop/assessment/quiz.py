@@ -6,7 +6,7 @@
 A `QuizKey` holds copies of its questions, so later changes to the bank do not affect a published quiz.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import Annotated, Final, Literal, Self
 
 from msgspec import Meta
@@ -76,7 +76,8 @@ class FixedQuestion(Record, tag="fixed"):
 class RandomDraw(Record, tag="draw"):
     """`count` questions worth `points` each, from a category and its subcategories ("" for all).
 
-    An imported draw lists the bank IDs of its `items` instead, and `category` is only its title.
+    A draw that was imported, or that leaves questions out, lists the bank IDs of its `items` instead. Then
+    `category` is only its title.
     """
 
     category: Line
@@ -277,20 +278,14 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
         if isinstance(entry, FixedQuestion):
             slots.append(QuizSlot((entry.item,), 1, entry.points_for(bank[entry.item])))
         else:
-            keys = entry.items or (key for key, item in bank.items() if in_category(item, entry.category))
-            pool = {key for key in keys if key in bank and bank[key].body.fields()}
+            pool = _entry_pool(entry, bank)
             slots.append(QuizSlot(tuple(sorted(pool.difference(fixed))), entry.count, entry.points))
     for entry, slot in zip(plan.entries, slots, strict=True):
-        pool = set(slot.pool)
-        needed = slot.count + sum(  # Add the most that earlier draws can take from this pool.
-            min(other.count, len(pool.intersection(other.pool)))
-            for other in slots
-            if other is not slot and len(other.pool) <= len(pool)
-        )
-        if isinstance(entry, RandomDraw) and needed > len(pool):
+        needed = slot.count + _taken_first(slot, slots)
+        if isinstance(entry, RandomDraw) and needed > len(slot.pool):
             raise InvalidQuizError(
                 _("Too few questions to draw from: {needed} needed, {available} available").format(
-                    needed=needed, available=len(pool)
+                    needed=needed, available=len(slot.pool)
                 ),
                 location=entry.category,
                 hint=_("Add questions to the category, or draw fewer."),
@@ -298,6 +293,54 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
     if not 0 < sum(slot.count for slot in slots) <= MAX_QUESTIONS:
         raise InvalidQuizError(_("A quiz needs 1 to {limit} questions").format(limit=MAX_QUESTIONS))
     return slots
+
+
+def plan_questions(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> dict[int, QuizItem]:
+    """Return the questions that a plan can show, by ID. The plan need not be valid."""
+    return {key: bank[key] for entry in plan.entries for key in sorted(_entry_pool(entry, bank))}
+
+
+def without_questions(plan: QuizPlan, bank: Mapping[int, QuizItem], unwanted: Set[int]) -> QuizPlan:
+    """Return a plan that cannot show the questions with these IDs. It may have no entries left.
+
+    A random draw that loses questions lists the remaining ones, and draws fewer if it must.
+
+    Raises:
+        InvalidQuizError: See `plan_slots`.
+    """
+    slots = plan_slots(plan, bank)
+    slots = [replace(slot, pool=tuple(key for key in slot.pool if key not in unwanted)) for slot in slots]
+    for position in reversed(range(len(slots))):
+        slot = slots[position]
+        room = max(0, len(slot.pool) - _taken_first(slot, slots))
+        slots[position] = replace(slot, count=min(slot.count, room))
+    entries: list[FixedQuestion | RandomDraw] = []
+    for entry, slot in zip(plan.entries, slots, strict=True):
+        if not slot.count:
+            continue
+        if isinstance(entry, FixedQuestion):
+            entries.append(entry)
+        else:
+            items = entry.items if unwanted.isdisjoint(_entry_pool(entry, bank)) else slot.pool
+            entries.append(replace(entry, count=slot.count, items=items))
+    return replace(plan, entries=tuple(entries))
+
+
+def _entry_pool(entry: FixedQuestion | RandomDraw, bank: Mapping[int, QuizItem]) -> set[int]:
+    if isinstance(entry, FixedQuestion):
+        return {entry.item} if entry.item in bank else set()
+    keys = entry.items or (key for key, item in bank.items() if in_category(item, entry.category))
+    return {key for key in keys if key in bank and bank[key].body.fields()}
+
+
+def _taken_first(slot: QuizSlot, slots: Sequence[QuizSlot]) -> int:
+    """Return the most questions that the slots which `_draw` fills earlier can take from this one's pool."""
+    pool = set(slot.pool)
+    return sum(
+        min(other.count, len(pool.intersection(other.pool)))
+        for other in slots
+        if other is not slot and len(other.pool) <= len(pool)
+    )
 
 
 def _draw(slots: Sequence[QuizSlot], seed: bytes) -> list[tuple[int, int]]:

@@ -32,6 +32,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import (
     delete_quiz_draft,
     publish_quiz_draft,
 )
+from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -87,19 +88,22 @@ async def publish_items(
     course = plan.course.course
     bank = ItemBank(session, course)
     ids = {item.plan_id for item in items} | {item.section for item in items if not item.solves}
+    notes: list[tuple[str, str]] = []
 
     async def publish(item: PlanItem) -> None:
         if item.solves:
             raise InvalidInputError(_("Solutions are released separately, from their own menu."))
         if item.quiz_draft is not None:
-            await publish_quiz_draft(bank, item.plan_id, item.quiz_draft.content)
+            notes.extend(await _publish_quiz(bank, item))
         elif isinstance(item.draft, Draft):
             await drafts.publish(session, course=course, content=item.draft.content, draft=item.draft)
         else:
             raise CannotDecryptError(_("Try again when syncing has finished."))
 
     todo = [item for item in plan.items if item.plan_id in ids and not (item.record or item.is_erased)]
-    return await apply_to_each(todo, publish, on_progress)
+    result = await apply_to_each(todo, publish, on_progress)
+    result.notes = notes
+    return result
 
 
 async def schedule_items(
@@ -111,13 +115,14 @@ async def schedule_items(
 ) -> BulkResult:
     """Schedule drafts for `publish_at` (Unix ms), except solutions and work that is due earlier."""
     bank = ItemBank(session, plan.course.course)
+    notes: list[tuple[str, str]] = []
 
     async def schedule(item: PlanItem) -> None:
         if item.solves:
             raise InvalidInputError(_("Solutions are released separately, from their own menu."))
         require_due_after(item.due, publish_at)
         if item.quiz_draft is not None:
-            await publish_quiz_draft(bank, item.plan_id, item.quiz_draft.content, publish_at=publish_at)
+            notes.extend(await _publish_quiz(bank, item, publish_at))
             return
         assert isinstance(item.draft, Draft)
         await drafts.save_draft(
@@ -128,7 +133,21 @@ async def schedule_items(
             publish_at=publish_at,
         )
 
-    return await apply_to_each(items, schedule, on_progress)
+    result = await apply_to_each(items, schedule, on_progress)
+    result.notes = notes
+    return result
+
+
+async def _publish_quiz(
+    bank: ItemBank, item: PlanItem, publish_at: int | None = None
+) -> list[tuple[str, str]]:
+    """Publish or schedule a quiz, and return `BulkResult.notes` about the questions that it shares."""
+    assert item.quiz_draft is not None
+    review = SharingReview()
+    await publish_quiz_draft(
+        bank, item.plan_id, item.quiz_draft.content, publish_at=publish_at, review=review
+    )
+    return [(item.title, " ".join(review.notes))] if review.notes else []
 
 
 async def post_items(

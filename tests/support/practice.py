@@ -4,6 +4,7 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.client.quizzes.bank.shared_questions import SharedQuestions, SharingReview
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice import PracticeRound
@@ -32,3 +33,10 @@ async def practise(student: Session, course: int, skill: str, *, is_correct: boo
     await practice.load()
     practice.advance(is_correct=is_correct)
     await send_results(student)
+
+
+class KeepSharedQuestions(SharingReview):
+    """An author who wants students to practise the questions of a graded quiz."""
+
+    async def should_protect(self, shared: list[SharedQuestions]) -> bool:
+        return False

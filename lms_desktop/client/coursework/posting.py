@@ -34,6 +34,7 @@ from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.quizzes.publishing import require_quiz_drafts
 from lms_desktop.client.records import load_copyable_records
 from lms_desktop.client.session import Session
@@ -186,7 +187,10 @@ async def _post_coursework(
     if copy.publish_at is not None or not copy.is_draft:
         if draft.quiz_draft:
             bank = ItemBank(session, target.course)
-            await publish_quiz_draft(bank, draft.plan_id, draft.quiz_draft.content, None, copy.publish_at)
+            review = SharingReview()
+            quiz = draft.quiz_draft.content
+            await publish_quiz_draft(bank, draft.plan_id, quiz, None, copy.publish_at, review=review)
+            note = " ".join([note, *review.notes])
         elif draft.draft:
             await _release(session, draft.draft, copy)
     if work.content.selected_only:

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
 from lms_desktop.assessment.items import QuizItem
-from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
+from lms_desktop.assessment.quiz import RandomDraw, plan_questions
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.batch import wait_until_settled
 from lms_desktop.client.courses import drafts
@@ -42,6 +42,7 @@ from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.import_export.reading import CheckedCourse
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import load_quiz_questions, wording
 from lms_desktop.client.records import decrypt_records, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
@@ -277,23 +278,35 @@ class CourseImport:
 
     async def _protect_answers(self) -> None:
         """Make drafts of practice quizzes that could show the questions of the course's other quizzes."""
-        bank = self._bank.items
-        secret = set[int]()
-        for record in await load_records(self._session, QuizDraft, course=self._course):
-            if not (record.content.plan.settings.practice and record.content.published_as):
-                secret |= _pool(record.content.plan, bank)
+        if all(item.draft_reason or not item.quiz for item in self._model.items):
+            return
+        secret = await load_quiz_questions(self._bank, lambda quiz: not quiz.is_revealed)
+        is_comparable = all(quiz.is_readable for quiz in secret)
+        questions = {
+            index: question.item for index, question in enumerate(self._model.questions) if question.item
+        }
+        arriving = [item.quiz.plan for item in self._model.items if item.quiz and not item.is_skipped]
+        graded = [plan_questions(plan, questions) for plan in arriving if not plan.settings.practice]
+        wordings = {wording(item) for pool in graded for item in pool.values() if item.body.fields()}
+
+        def is_secret(index: int) -> bool:
+            if wording(questions[index]) in wordings:
+                return True
+            return any(quiz.asks(self._question_ids.get(index), questions[index]) for quiz in secret)
 
         def protect(item: CourseItem) -> CourseItem:
-            if item.draft_reason or not item.quiz:
+            if item.draft_reason or not (item.quiz and item.quiz.plan.settings.practice):
                 return item
             # A category can hold other questions than it did when the quiz was published.
-            if any(isinstance(entry, RandomDraw) and not entry.items for entry in item.quiz.plan.entries):
+            draws = [entry for entry in item.quiz.plan.entries if isinstance(entry, RandomDraw)]
+            if not is_comparable or not all(draw.items for draw in draws):
                 return replace(item, draft_reason=_("Draft: check this quiz, then publish it."))
-            if secret.isdisjoint(map(self._question_ids.get, _pool(item.quiz.plan, {}))):
+            if not any(map(is_secret, plan_questions(item.quiz.plan, questions))):
                 return item
             return replace(item, draft_reason=_("Draft: it would reveal answers to a graded or hidden quiz."))
 
-        self._model = replace(self._model, items=tuple(map(protect, self._model.items)))
+        items = await asyncio.to_thread(lambda: tuple(map(protect, self._model.items)))
+        self._model = replace(self._model, items=items)
 
     async def _settle(self, queued: OutboxItem) -> OutboxItem:
         queued = await wait_until_settled(self._session, queued)
@@ -551,17 +564,6 @@ def _match_content(questions: Mapping[int, QuizItem], bank: ItemBank, taken: set
         if key not in matches and key not in taken and (indexes := unmatched.get(content_key(item))):
             matches[key] = indexes.pop(0)
     return {index: key for key, index in matches.items()}
-
-
-def _pool(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> set[int]:
-    """Return the questions that a plan can show, even if it is incomplete."""
-    pool: set[int] = set()
-    for entry in plan.entries:
-        if isinstance(entry, RandomDraw):
-            pool.update(entry.items or (key for key in bank if in_category(bank[key], entry.category)))
-        else:
-            pool.add(entry.item)
-    return pool
 
 
 def _interrupted() -> ImportInterruptedError:

@@ -215,17 +215,11 @@ async def _keep_printed_questions(
     old = draft.payload.quiz
     if old is None or old.key is not None or old.settings.exam_mode:
         return None
-    course = draft.row.course
-    stable_id = draft.row.stable_id
-    record = await load_record(session, QuizAnswerKey, course=course, assignment=stable_id, slot=old.key_slot)
-    if record is None:
+    printed = await load_draft_questions(session, draft)
+    if printed is None:
         return None
-    encoded = await read_blob(session, record.content.blob)
-    printed = await asyncio.to_thread(
-        _questions_with_answers, encoded, record.content.content_key, old.settings
-    )
     assert printed.answer_key is not None
-    runs = await load_records(session, PrintRun, course=course, assignment=stable_id)
+    runs = await load_records(session, PrintRun, course=draft.row.course, assignment=draft.row.stable_id)
     if any(run.content.has_withdrawn and run.content.questions == printed.fingerprint for run in runs):
         return None
     arranged = await asyncio.to_thread(key.arranged_like, printed.answer_key)
@@ -351,6 +345,21 @@ async def load_staff_questions(session: Session, quiz: QuizRow) -> QuestionSet:
         raise CannotDecryptError(
             _("The answer key is not available."), hint=_("Try again when syncing has finished.")
         )
+    encoded = await read_blob(session, record.content.blob)
+    return await asyncio.to_thread(
+        _questions_with_answers, encoded, record.content.content_key, quiz.settings
+    )
+
+
+async def load_draft_questions(session: Session, draft: Draft[Content]) -> QuestionSet | None:
+    """Decrypt a quiz as it was last scheduled or published, or return None if its answer key is missing."""
+    quiz = draft.payload.quiz
+    assert quiz is not None
+    record = await load_record(
+        session, QuizAnswerKey, course=draft.row.course, assignment=draft.row.stable_id, slot=quiz.key_slot
+    )
+    if record is None:
+        return None
     encoded = await read_blob(session, record.content.blob)
     return await asyncio.to_thread(
         _questions_with_answers, encoded, record.content.content_key, quiz.settings

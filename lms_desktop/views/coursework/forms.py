@@ -369,7 +369,7 @@ class QuizSettingsForm(SettingsFields):
             ), "accent"
         warning = _(
             "A practice quiz's answer key is stored on students' computers, for every question that it can "
-            "draw. Do not use those questions in a graded quiz."
+            "draw. When you publish it, you can leave out the questions of graded quizzes."
         )
         return warning if self.flags["practice"].isChecked() else "", "warning"
 

@@ -15,6 +15,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import (
     publish_quiz_draft,
     save_quiz_draft,
 )
+from lms_desktop.client.quizzes.bank.shared_questions import SharedQuestions, SharingReview
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
@@ -28,6 +29,33 @@ from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
 from lms_desktop.views.quizzes.monitor.dialogs import confirm_rescoring, send
 from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import label
+from lms_desktop.views.widgets.dialogs import Dialog, check_box
+
+
+class _SharingPrompt(SharingReview):
+    """Asks the author about shared questions. Declining cancels the calling task."""
+
+    def __init__(self, editor: CourseworkEditor) -> None:
+        super().__init__()
+        self._editor = editor
+
+    async def should_protect(self, shared: list[SharedQuestions]) -> bool:
+        title = _("Practice and graded quizzes share questions")
+        dialog = Dialog(
+            self._editor, "shared_questions", title, _("Continue"), self._editor.messages, risk="visible"
+        )
+        texts = [_("A practice quiz gives students the answer to every question that it can ask.")]
+        texts += [each.describe() for each in shared]
+        dialog.add(*(label(text, wrap=True, selectable=True) for text in texts))
+        dialog.setAccessibleDescription(" ".join(texts))
+        choices = [True]  # The check box is deleted with the dialog, so its states are noted here.
+        if not all(each.other.is_revealed for each in shared):
+            box = check_box("shared_questions.leave_out", _("Leave them out of practice"), checked=True)
+            box.toggled.connect(choices.append)
+            dialog.add_pinned(box)
+        await dialog.ask()
+        return choices[-1]
 
 
 class QuizEditor(CourseworkEditor):
@@ -105,9 +133,12 @@ class QuizEditor(CourseworkEditor):
                 _("Draft saved"),
             )
             return
-        await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place, publish_at)
+        review = _SharingPrompt(self)
+        await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place, publish_at, review=review)
         if publish_at is None:
             self.messages.success(_("“{title}” published").format(title=draft.title))
         else:
             time = format_datetime(publish_at, self.context.zone, now_ms())
             self.messages.success(_("“{title}” scheduled for {time}").format(title=draft.title, time=time))
+        if review.notes:
+            self.messages.warning(" ".join(review.notes))

@@ -9,7 +9,6 @@ from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QHBoxLayout, QRadioButton, QWidget
-from shiboken6 import isValid
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.client.courses.course import get_assignment, with_scale
@@ -108,19 +107,6 @@ class GradeChangesDialog(Dialog):
         text = ngettext("This affects {n} student.", "This affects {n} students.", count).format(n=count)
         self._summary.set_message(text if count else _("No released grade changes."), "accent")
         self._table.show_changes(changes)
-
-    async def ask(self) -> None:
-        """Open the dialog and return once it is accepted. Raises `asyncio.CancelledError` otherwise."""
-        answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.accepted.connect(lambda: None if answer.done() else answer.set_result(None))
-        self.rejected.connect(lambda: answer.cancel())
-        self.destroyed.connect(lambda: answer.cancel())
-        self.open()
-        try:
-            await answer
-        finally:
-            if isValid(self):
-                self.close()
 
 
 async def confirm_changes(

@@ -5,6 +5,7 @@ All are shown with the non-blocking `open()`, and are closed when the user locks
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from itertools import pairwise
 from pathlib import Path
@@ -30,6 +31,7 @@ from PySide6.QtWidgets import (
     QTextEdit,
     QWidget,
 )
+from shiboken6 import isValid
 
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -294,6 +296,19 @@ class Dialog(QDialog):
             focused.setFocus()
         if isinstance(focused, QSpinBox | QDoubleSpinBox):
             focused.selectAll()  # Qt puts the cursor before the number, so typing 12 would turn 0 into 120.
+
+    async def ask(self) -> None:
+        """Open the dialog and return once it is accepted. Raises `asyncio.CancelledError` otherwise."""
+        answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.accepted.connect(lambda: None if answer.done() else answer.set_result(None))
+        self.rejected.connect(lambda: answer.cancel())
+        self.destroyed.connect(lambda: answer.cancel())
+        self.open()
+        try:
+            await answer
+        finally:
+            if isValid(self):
+                self.close()
 
     def event(self, event: QEvent) -> bool:
         """Grow the dialog when its content no longer fits."""

@@ -12,6 +12,7 @@ from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.quizzes.bank import QuizDraft
+from tests.support.practice import KeepSharedQuestions
 
 ESSAYS = (
     "When you search the same list many times. You pay for sorting once, and every later search is fast.",
@@ -34,7 +35,7 @@ async def seed_quizzes(
         plan = QuizPlan(tuple(map(FixedQuestion, bank.items)), settings)
         key = await build_key(bank, plan)
         draft = QuizDraft(title, "Answer all questions on your own.", due, plan)
-        published.append(await publish_quiz_draft(bank, random_id(), draft))
+        published.append(await publish_quiz_draft(bank, random_id(), draft, review=KeepSharedQuestions()))
     exam, quiz, _practice = published
     await _publish_guided_practice(bank, due)
     for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):

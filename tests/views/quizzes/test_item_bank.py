@@ -159,7 +159,11 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
     editor.settings.minutes.setValue(20)
     editor.settings.flags["practice"].click()
     omar.wait_for_text("answer key is stored on students' computers")
-    omar.press("coursework.ok")
+    omar.press("coursework.ok", settle=False)
+    omar.wait_for_text("can also ask")
+    assert omar.find("shared_questions.leave_out").isChecked()
+    omar.find("shared_questions.leave_out").click()
+    submit(omar, "shared_questions")
     omar.wait_for_text("Published")
     (row,) = (
         row

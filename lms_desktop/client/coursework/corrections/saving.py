@@ -25,6 +25,7 @@ from lms_desktop.client.grading.rubrics import inherit_scales, preview_rescore, 
 from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
@@ -116,7 +117,7 @@ async def save_edit(session: Session, edit: CopyEdit, *, rescale: bool = True) -
     copy = edit.copy
     notes = []
     if copy.work is not None and copy.work.quiz_draft is not None:
-        await _save_quiz_draft(session, edit)
+        notes.append(await _save_quiz_draft(session, edit))
     else:
         await _save_content(session, edit, rescale=rescale)
         if (settings := edit.settings) is not None:
@@ -156,7 +157,8 @@ async def _save_content(session: Session, edit: CopyEdit, *, rescale: bool) -> N
         await send_edit(session, partial(SectionEdit, record), record, copy.revision, content, previous)
 
 
-async def _save_quiz_draft(session: Session, edit: CopyEdit) -> None:
+async def _save_quiz_draft(session: Session, edit: CopyEdit) -> str:
+    """Save the corrected quiz in the copy. Return a note on questions that it shares with others, or ""."""
     work = edit.copy.work
     source = edit.correction.after.work
     content = edit.content
@@ -175,8 +177,10 @@ async def _save_quiz_draft(session: Session, edit: CopyEdit) -> None:
         quiz = replace(quiz, is_on_paper=edit.correction.after.values["is_on_paper"])
     if work.scheduled_at is None:
         await save_quiz_draft(bank, work.plan_id, quiz)
-    else:
-        await publish_quiz_draft(bank, work.plan_id, quiz, None, work.scheduled_at)
+        return ""
+    review = SharingReview()
+    await publish_quiz_draft(bank, work.plan_id, quiz, None, work.scheduled_at, review=review)
+    return " ".join(review.notes)
 
 
 async def _save_rubric_and_tests(session: Session, edit: CopyEdit) -> str:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
-from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
+from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz, plan_questions, without_questions
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.batch import require_committed, require_online
 from lms_desktop.client.courses import drafts
@@ -24,6 +24,11 @@ from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, as_input_error
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.shared_questions import (
+    SharedQuestions,
+    SharingReview,
+    find_shared_questions,
+)
 from lms_desktop.client.quizzes.publishing import (
     list_key_records,
     publish_quiz,
@@ -160,17 +165,26 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
 
 
 async def publish_quiz_draft(
-    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None, publish_at: int | None = None
+    bank: ItemBank,
+    slot: int,
+    draft: QuizDraft,
+    place: Placement | None = None,
+    publish_at: int | None = None,
+    *,
+    review: SharingReview | None = None,
 ) -> int:
     """Save a draft, publish it as a new assignment and return that assignment's ID.
 
     Args:
         publish_at: When the storage nodes should publish it, as Unix time in ms. The questions are copied
             from the bank now.
+        review: Decides about the questions that practice and graded quizzes share. By default they are left
+            out of this quiz if it is for practice, and otherwise out of the scheduled practice quizzes.
 
     Raises:
         InvalidInputError: It is invalid or already published. Or there is no quorum, and it is to be
-            scheduled, or has a selection or a plan draft.
+            scheduled, or has a selection or a plan draft. Or it is a practice quiz that has only
+            shared questions, or cannot be compared with a graded quiz.
         FeatureUnavailableError: The school's rules cannot schedule quizzes yet.
     """
     if publish_at is not None:
@@ -181,6 +195,36 @@ async def publish_quiz_draft(
     if is_taken and (publish_at is not None or not draft.published_as):
         raise InvalidInputError(_("This quiz has already been published."))
     key = await build_key(bank, draft.plan)
+    review = review or SharingReview()
+    shared = await _find_questions_to_protect(bank, slot, draft.plan, review)
+    if shared and draft.plan.settings.practice:
+        draft = replace(draft, plan=_leave_out(bank, draft.plan, shared))
+        key = await build_key(bank, draft.plan)
+        review.notes.append(_("The shared questions were left out of “{title}”.").format(title=draft.title))
+    _require_points(key)
+    scheduled_practice = [each for each in shared if each.other.is_practice and each.can_leave_out]
+    if draft.students or scheduled_practice or plan_draft is not None or publish_at is not None:
+        await require_online(bank.session)
+    await _save_record(bank, slot, draft, place)
+    if plan_draft is not None:
+        assert isinstance(plan_draft.content, Assignment)
+        selection = draft.students if draft.selected_only else None
+        await _select(bank, plan_draft.number, selection, selected_only=plan_draft.content.selected_only)
+
+    async def finish() -> int:
+        if publish_at is None:
+            assignment = await _publish(bank, slot, draft, key, plan_draft)
+        else:
+            assignment = await _schedule(bank, slot, draft, key, plan_draft, publish_at)
+        for practice in scheduled_practice:
+            review.notes.append(await _reschedule_practice(bank, practice))
+        return assignment
+
+    # Leaving the page must not leave a published quiz without its category, its students or its protection.
+    return await asyncio.shield(finish())
+
+
+def _require_points(key: QuizKey) -> None:
     if not 0 < key.points <= limits.MAX_POINTS:
         raise InvalidInputError(
             _("A quiz must be worth more than 0 and at most {points} points.").format(
@@ -188,17 +232,55 @@ async def publish_quiz_draft(
             ),
             hint=_("Change the points of its questions."),
         )
-    if draft.students or plan_draft is not None or publish_at is not None:
-        await require_online(bank.session)
-    await _save_record(bank, slot, draft, place)
-    if plan_draft is not None:
-        assert isinstance(plan_draft.content, Assignment)
-        selection = draft.students if draft.selected_only else None
-        await _select(bank, plan_draft.number, selection, selected_only=plan_draft.content.selected_only)
-    # Leaving the page must not leave a published quiz without its category or its students.
-    if publish_at is None:
-        return await asyncio.shield(_publish(bank, slot, draft, key, plan_draft))
-    return await asyncio.shield(_schedule(bank, slot, draft, key, plan_draft, publish_at))
+
+
+async def _find_questions_to_protect(
+    bank: ItemBank, slot: int, plan: QuizPlan, review: SharingReview
+) -> list[SharedQuestions]:
+    if plan.settings.practice and await bank.session.uncommitted_ids():
+        await require_online(bank.session)  # A graded quiz that waits in the outbox cannot be compared.
+    shared = await find_shared_questions(bank, slot, plan)
+    return shared if shared and await review.should_protect(shared) else []
+
+
+def _leave_out(bank: ItemBank, practice: QuizPlan, shared: list[SharedQuestions]) -> QuizPlan:
+    """Return a practice quiz without shared questions. Raises `InvalidInputError` if that is not possible."""
+    for each in shared:
+        if not each.other.is_readable:
+            raise InvalidInputError(each.describe(), hint=_("Try again when syncing has finished."))
+    with as_input_error():
+        plan = without_questions(practice, bank.items, {key for each in shared for key in each.questions})
+    if not any(item.body.fields() for item in plan_questions(plan, bank.items).values()):
+        raise InvalidInputError(
+            " ".join(each.describe() for each in shared),
+            hint=_(
+                "That leaves nothing to practise. Add other questions, or keep these when you publish "
+                "from the quiz's editor."
+            ),
+        )
+    return plan
+
+
+async def _reschedule_practice(bank: ItemBank, shared: SharedQuestions) -> str:
+    """Schedule a practice quiz again without the shared questions, or else make it a draft. Say which.
+
+    A failure is described instead of raised, because the graded quiz has been published by now.
+    """
+    practice = shared.other.quiz
+    assert practice.quiz_draft is not None
+    draft = practice.quiz_draft.content
+    with suppress(ClientError):
+        reduced = replace(draft, plan=_leave_out(bank, draft.plan, [shared]))
+        await publish_quiz_draft(bank, practice.plan_id, reduced, publish_at=practice.scheduled_at)
+        return _("The shared questions were left out of “{title}”.").format(title=draft.title)
+    try:
+        await save_quiz_draft(bank, practice.plan_id, draft)
+        note = _(
+            "“{title}” is a draft again, because it could not be scheduled without the shared questions."
+        )
+    except ClientError:
+        note = _("“{title}” could not be changed. Remove the shared questions from it yourself.")
+    return note.format(title=draft.title)
 
 
 async def republish_quiz(bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey) -> int:

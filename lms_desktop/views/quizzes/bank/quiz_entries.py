@@ -80,7 +80,7 @@ class RandomDrawDialog(Dialog):
         category = category_drop_down("draw_dialog.category", bank)
         category.setCurrentIndex(max(category.findData(draw.category), 0))
         if draw.items:
-            title = _("Imported group: {questions}").format(questions=format_question_count(len(draw.items)))
+            title = _("Fixed group: {questions}").format(questions=format_question_count(len(draw.items)))
             category.insertItem(0, title, draw.category)
             category.setCurrentIndex(0)
         count = spin_box("draw_dialog.count", _("Number of questions"), draw.count, 1, MAX_QUESTIONS)

@@ -1,0 +1,187 @@
+"""Finds the questions that a practice quiz shares with the graded quizzes of its course.
+
+Publishing a practice quiz gives students' computers the key of every question that it can draw, and nothing
+can take that back. Each publication of a quiz is therefore compared with the quizzes of the other kind.
+
+A published or scheduled quiz has its own copy of its questions, which is compared instead of today's bank.
+"""
+
+import asyncio
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import QuizPlan, plan_questions
+from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.plan import PlanItem, load_plan
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.publishing import load_draft_questions, load_quiz, load_staff_questions
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.plan_items import ItemKind
+from lms_desktop.school.schema import ERASED_HASH
+
+_MAX_NAMED = 10
+"""The most questions that a message names for one quiz."""
+
+
+@dataclass
+class QuizQuestions:
+    """The questions that one version of a quiz can ask: its draft, or the copy that was made for students.
+
+    Attributes:
+        is_delivered: Students' computers have received this version.
+        is_scheduled: They will receive it at `quiz.scheduled_at`.
+        ids: The questions' IDs in the bank.
+        is_readable: False if the questions are not available on this computer.
+    """
+
+    quiz: PlanItem
+    is_practice: bool
+    is_delivered: bool = False
+    is_scheduled: bool = False
+    ids: frozenset[int] = frozenset()
+    items: tuple[QuizItem, ...] = ()
+    is_readable: bool = True
+
+    @property
+    def is_revealed(self) -> bool:
+        """Whether students have the answer key."""
+        return self.is_practice and self.is_delivered
+
+    def asks(self, question_id: int | None, item: QuizItem) -> bool:
+        """Return whether it has this question, an earlier version of it, or a copy with the same wording."""
+        return bool(item.body.fields()) and (question_id in self.ids or wording(item) in self._wordings)
+
+    @cached_property
+    def _wordings(self) -> set[tuple[str, ...]]:
+        return set(map(wording, self.items))
+
+
+def wording(item: QuizItem) -> tuple[str, ...]:
+    """Return what a question asks, in a form that is equal for its copies, however they are shuffled."""
+    parts = (text for answer in item.body.fields() for text in (answer.label, *answer.options))
+    return (" ".join(item.text.split()), *sorted(parts))
+
+
+@dataclass(frozen=True)
+class SharedQuestions:
+    """The `questions`, by ID in the bank, that a quiz shares with an `other` of the opposite kind."""
+
+    other: QuizQuestions
+    questions: Mapping[int, QuizItem]
+
+    @property
+    def can_leave_out(self) -> bool:
+        """Whether there is still time to keep them out of practice."""
+        return bool(self.questions) and not self.other.is_revealed
+
+    def describe(self) -> str:
+        """Name the other quiz and the questions."""
+        if not self.other.is_readable:
+            text = _("“{title}” is not available on this computer, so its questions were not compared.")
+        elif self.other.is_revealed:
+            text = _(
+                "The practice quiz “{title}” has already revealed the answers to {questions}. Use other "
+                "questions if that matters."
+            )
+        elif self.other.is_practice:
+            text = _("The scheduled practice quiz “{title}” would reveal the answers to {questions}.")
+        else:
+            text = _("The graded quiz “{title}” can also ask {questions}.")
+        items = list(self.questions.values())
+        names = ", ".join(f"“{item.title}”" for item in items[:_MAX_NAMED])
+        if len(items) > _MAX_NAMED:
+            names = _("{name} and {n} more").format(name=names, n=len(items) - _MAX_NAMED)
+        return text.format(title=self.other.quiz.title, questions=names)
+
+
+@dataclass
+class SharingReview:
+    """Decides about shared questions where nobody can be asked, and collects `notes` for a report."""
+
+    notes: list[str] = field(default_factory=list)
+
+    async def should_protect(self, shared: list[SharedQuestions]) -> bool:
+        """Return whether to leave the questions out of practice. It is called before anything is written."""
+        self.notes += [each.describe() for each in shared]
+        return True
+
+
+async def find_shared_questions(bank: ItemBank, plan_id: int, plan: QuizPlan) -> list[SharedQuestions]:
+    """Compare a quiz that is about to be published with its course's others. `bank` must be loaded.
+
+    A quiz that could not be compared is listed without questions.
+    """
+
+    def is_relevant(other: QuizQuestions) -> bool:
+        is_same_quiz = other.quiz.plan_id == plan_id and not other.quiz.record
+        if plan.settings.practice:
+            return not other.is_practice and not is_same_quiz
+        # A practice draft is compared when its own turn comes.
+        return other.is_revealed or (other.is_practice and other.is_scheduled and not is_same_quiz)
+
+    others = await load_quiz_questions(bank, is_relevant)
+    return await asyncio.to_thread(_compare, plan_questions(plan, bank.items), others)
+
+
+def _compare(questions: Mapping[int, QuizItem], others: list[QuizQuestions]) -> list[SharedQuestions]:
+    shared = []
+    for other in others:
+        common = {key: item for key, item in questions.items() if other.asks(key, item)}
+        if common or not other.is_readable:
+            shared.append(SharedQuestions(other, common))
+    return shared
+
+
+async def load_quiz_questions(
+    bank: ItemBank, is_wanted: Callable[[QuizQuestions], bool]
+) -> list[QuizQuestions]:
+    """Return the questions of a course's quizzes, including archived ones. `bank` must be loaded.
+
+    Args:
+        is_wanted: Chooses among the quizzes before their questions are downloaded.
+    """
+    wanted: list[QuizQuestions] = []
+    for quiz in (await load_plan(bank.session, bank.course)).items:
+        if quiz.kind is ItemKind.QUIZ:
+            wanted += filter(is_wanted, await _list_versions(bank, quiz))
+    for version in wanted:
+        try:
+            version.ids, version.items = await _read_questions(bank, version)
+        except (CannotDecryptError, NodeRequestError):
+            version.is_readable = False
+    return wanted
+
+
+async def _list_versions(bank: ItemBank, quiz: PlanItem) -> list[QuizQuestions]:
+    if quiz.quiz_draft is None:
+        row = await load_quiz(bank.session, quiz.record)
+        if row.manifest == ERASED_HASH:
+            return []
+        return [QuizQuestions(quiz, row.settings.practice, is_delivered=True)]
+    draft = quiz.quiz_draft.content
+    stored = quiz.draft.payload.quiz if isinstance(quiz.draft, Draft) else None
+    if stored and quiz.scheduled_at is not None:
+        return [QuizQuestions(quiz, stored.settings.practice, is_scheduled=True)]
+    versions = [QuizQuestions(quiz, draft.plan.settings.practice)]
+    if stored and stored.settings.practice and draft.was_readable:  # Unpublishing does not take the key back.
+        versions.append(QuizQuestions(quiz, is_practice=True, is_delivered=True))
+    return versions
+
+
+async def _read_questions(
+    bank: ItemBank, version: QuizQuestions
+) -> tuple[frozenset[int], tuple[QuizItem, ...]]:
+    quiz = version.quiz
+    if quiz.quiz_draft and not (version.is_delivered or version.is_scheduled):
+        questions = plan_questions(quiz.quiz_draft.content.plan, bank.items)
+        return frozenset(questions), tuple(questions.values())
+    if isinstance(quiz.draft, Draft):
+        stored = await load_draft_questions(bank.session, quiz.draft)
+    else:
+        stored = await load_staff_questions(bank.session, await load_quiz(bank.session, quiz.record))
+    if stored is None or stored.answer_key is None:
+        raise CannotDecryptError(_("The answer key is not available."))
+    return frozenset(stored.answer_key.sources), stored.answer_key.items

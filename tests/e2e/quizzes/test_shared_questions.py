@@ -1,0 +1,158 @@
+"""A practice quiz does not give students the answers to a graded quiz, whichever is published first."""
+
+import asyncio
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
+from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.client import bulk_publishing as bulk
+from lms_desktop.client.courses import copy
+from lms_desktop.client.courses.plan import PlanItem, load_plan
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.quizzes import publishing
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
+from lms_desktop.client.records import delete_records, load_records
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import HOUR
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
+from tests.e2e.lab import Classroom
+from tests.support.exams import EXAM
+from tests.support.practice import KeepSharedQuestions
+from tests.support.quiz_items import answers
+
+PERU = QuizItem("Capital of Peru?", ShortAnswer(answers(Lima=100)), category="Exam")
+MALI = QuizItem("Capital of Mali?", ShortAnswer(answers(Bamako=100)))
+PRACTICE = QuizSettings(practice=True)
+FINAL = QuizDraft("Final", plan=QuizPlan((RandomDraw("Exam"),), EXAM))
+REVISION = QuizDraft("Revision", plan=QuizPlan((RandomDraw("", 2),), PRACTICE))
+
+
+async def fill_bank(room: Classroom) -> tuple[ItemBank, int]:
+    """Return the bank, and the ID of the exam's question."""
+    bank = ItemBank(room.instructor, room.course)
+    ids, _sent = await bank.add([PERU, MALI])
+    return bank, ids[0]
+
+
+async def publish(bank: ItemBank, draft: QuizDraft, *, later: bool = False) -> str:
+    """Publish or schedule a quiz, and return what its author is told."""
+    review = SharingReview()
+    publish_at = await bank.session.now_ms() + HOUR if later else None
+    await publish_quiz_draft(bank, random_id(), draft, publish_at=publish_at, review=review)
+    return " ".join(review.notes)
+
+
+async def find(bank: ItemBank, title: str) -> PlanItem:
+    (item,) = (item for item in (await load_plan(bank.session, bank.course)).items if item.title == title)
+    return item
+
+
+async def revealed(bank: ItemBank, title: str = "Revision") -> set[str]:
+    """Return the answers that a published or scheduled practice quiz gives to students."""
+    item = await find(bank, title)
+    if item.record:
+        quiz = await publishing.load_quiz(bank.session, item.record)
+        questions = await publishing.load_student_questions(bank.session, quiz)
+    else:
+        assert item.scheduled_at
+        questions = await publishing.load_draft_questions(bank.session, item.draft)
+    return {question.body.solution()[0] for question in questions.answer_key.items}
+
+
+@pytest.mark.parametrize("later", [False, True], ids=["published", "scheduled"])
+def test_practice_leaves_out_an_exams_questions_and_their_copies(classroom: Classroom, later: bool) -> None:
+    async def run() -> None:
+        bank, secret = await fill_bank(classroom)
+        assert not await publish(bank, FINAL, later=later)
+        await bank.change({secret: replace(PERU, text="Peru's capital?", category="Moved")})
+        await bank.add([replace(PERU, category="Copies")])
+        notes = await publish(bank, REVISION, later=later)
+        assert "“Final” can also ask “Peru's capital?”, “Capital of Peru?”" in notes
+        assert await revealed(bank) == {"Bamako"}
+
+        rehearsal = QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE))
+        with pytest.raises(InvalidInputError, match="nothing to practise"):
+            await publish(bank, rehearsal)
+        await publish_quiz_draft(bank, random_id(), rehearsal, review=KeepSharedQuestions())
+        assert await revealed(bank, "Rehearsal") == {"Lima"}
+
+    asyncio.run(run())
+
+
+def test_an_exam_takes_its_questions_out_of_scheduled_practice(classroom: Classroom) -> None:
+    async def run() -> None:
+        bank, secret = await fill_bank(classroom)
+        await publish(bank, REVISION, later=True)
+        await publish(
+            bank, QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE)), later=True
+        )
+        scheduled_at = (await find(bank, "Revision")).scheduled_at
+        notes = await publish(bank, FINAL)
+        assert "left out of “Revision”" in notes
+        assert await revealed(bank) == {"Bamako"}
+        assert (await find(bank, "Revision")).scheduled_at == scheduled_at
+        assert "“Rehearsal” is a draft again" in notes
+        assert (await find(bank, "Rehearsal")).scheduled_at is None
+
+    asyncio.run(run())
+
+
+def test_the_author_is_told_of_revealed_answers_even_after_unpublishing(classroom: Classroom) -> None:
+    async def run() -> None:
+        bank, _secret = await fill_bank(classroom)
+        await publish(bank, REVISION)
+        warning = "“Revision” has already revealed the answers to “Capital of Peru?”."
+        assert warning in await publish(bank, FINAL)
+        plan = await load_plan(bank.session, bank.course)
+        await bulk.unpublish_item(bank.session, plan, await find(bank, "Revision"))
+        assert warning in await publish(bank, FINAL, later=True)
+
+    asyncio.run(run())
+
+
+def test_an_unreadable_key_stops_practice_but_not_an_exam(classroom: Classroom) -> None:
+    async def run() -> None:
+        bank, _secret = await fill_bank(classroom)
+        await publish(bank, FINAL)
+        await publish(bank, REVISION)
+        for title in ("Final", "Revision"):
+            quiz = (await find(bank, title)).record
+            keys = await load_records(bank.session, QuizAnswerKey, course=bank.course, assignment=quiz)
+            await delete_records(bank.session, [key.row for key in keys])
+        with pytest.raises(InvalidInputError, match="“Final” is not available"):
+            await publish(bank, REVISION)
+        assert "“Revision” is not available" in await publish(bank, FINAL)
+
+    asyncio.run(run())
+
+
+def test_a_copied_course_is_protected_from_bulk_publishing_and_posting(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff = classroom.instructor
+        bank, _secret = await fill_bank(classroom)
+        await publish(bank, REVISION)
+        await save_quiz_draft(bank, random_id(), FINAL)
+        preview = await copy.preview_copy(staff, course=bank.course, days=0)
+        course, _failures = await copy.copy_course(staff, plan=preview, content=Course("Other", "O", ""))
+        other = ItemBank(staff, course)
+        quizzes = [await find(other, "Revision"), await find(other, "Final")]
+        result = await bulk.publish_items(staff, await load_plan(staff, course), quizzes)
+        assert not result.failed
+        assert PERU.text in dict(result.notes)["Revision"]
+        assert await revealed(other) == {"Bamako"}
+
+        slot = random_id()
+        await publish_quiz_draft(bank, slot, replace(REVISION, title="Posted"), review=KeepSharedQuestions())
+        assert PERU.text in await post_to_course(
+            staff, course=bank.course, item=slot, target=PostTarget(course)
+        )
+        assert await revealed(other, "Posted") == {"Bamako"}
+
+    asyncio.run(run())
