@@ -114,6 +114,7 @@ class GradingScheme(Record):
         missing_as_zero: Overdue work with neither a submission nor a grade scores 0.
         weighted_by_term: The year's total is the mean of the term totals by `term_weights`, in which a term
             without a weight counts for nothing. Otherwise terms do not affect it.
+        pass_mark: The lowest total that passes, or None if staff have not set one. It changes no total.
     """
 
     categories: Annotated[tuple[GradeCategory, ...], Meta(min_length=1, max_length=MAX_CATEGORIES)] = (
@@ -126,6 +127,7 @@ class GradingScheme(Record):
     scale: Annotated[tuple[ScaleStep, ...], Meta(max_length=MAX_SCALE_STEPS)] = ()
     weighted_by_term: Annotated[bool, Since(2)] = False
     term_weights: Annotated[tuple[TermWeight, ...], Meta(max_length=MAX_TERM_WEIGHTS), Since(2)] = ()
+    pass_mark: Annotated[Percent | None, Since(3)] = None
 
     def __post_init__(self) -> None:
         if any((rule.category or 0) >= len(self.categories) for rule in self.rules):
@@ -152,6 +154,10 @@ class GradingScheme(Record):
         """Return the scheme without anything that depends on one school's terms."""
         rules = tuple(replace(rule, term=None) for rule in self.rules)
         return replace(self, rules=rules, weighted_by_term=False, term_weights=())
+
+    def is_failing(self, percent: int | None) -> bool:
+        """Return whether there is a total and a pass mark, and the total is below it."""
+        return percent is not None and self.pass_mark is not None and percent < self.pass_mark
 
     def scale_label(self, percent: int | None) -> str:
         """Return the highest grade on the scale that `percent` reaches, or "" if there is none."""

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_courses
@@ -53,7 +54,9 @@ async def load_calendar(session: Session) -> list[CalendarEntry]:
     """
     user_id = session.person.number
     accommodations = await load_accommodations(session)
-    own = {row.assignment: row for row in await session.query(list_student_statuses, user_id, accommodations)}
+    statuses = await session.query(list_student_statuses, user_id, accommodations)
+    own = {row.assignment: row for row in await open_grades(session, statuses, unsubmitted_only=True)}
+    now = await session.now_ms()
     entries: list[CalendarEntry] = []
     for course in await session.query(list_courses, user_id):
         if course.archived or not (course.teaches or course.is_student):
@@ -62,7 +65,7 @@ async def load_calendar(session: Session) -> list[CalendarEntry]:
         if course.teaches:
             entries += await _with_extensions(session, due_dates, accommodations)
         else:
-            entries += _for_student(due_dates, own)
+            entries += _for_student(due_dates, own, now)
     return sorted((entry for entry in entries if entry.due != NO_DUE_DATE), key=lambda entry: entry.due)
 
 
@@ -75,14 +78,15 @@ async def _load_due_dates(session: Session, course: CourseRow) -> list[CalendarE
 
 
 def _for_student(
-    due_dates: Sequence[CalendarEntry], statuses: Mapping[int, SubmissionStatusRow]
+    due_dates: Sequence[CalendarEntry], statuses: Mapping[int, SubmissionStatusRow], now: int
 ) -> Iterator[CalendarEntry]:
     for entry in due_dates:
         status = statuses.get(entry.row.assignment)
-        if status is None or status.exempt or status.is_waived or status.is_inactive:
+        if status is None or status.exempt or status.is_inactive:
             continue
-        is_done = bool(status.submission or status.released) and not status.needs_resubmission
-        yield replace(entry, due=status.due, is_done=is_done, status=status)
+        work = status.status_at(now)
+        if not work.facts.dates.is_waived:
+            yield replace(entry, due=status.due, is_done=work.is_done, status=status)
 
 
 async def _with_extensions(

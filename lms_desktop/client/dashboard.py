@@ -9,12 +9,13 @@ from lms_desktop.client.audit.retention import load_retention_reminder
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.grading.grading_list import awaits_marks, load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.statuses import awaits_marks, load_to_do
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
@@ -31,10 +32,10 @@ from lms_desktop.school.submissions.submission_status import (
     list_graded_assignments,
     list_grading_summaries,
     list_missing_submissions,
-    list_outstanding_assignments,
     list_student_progress,
     list_student_statuses,
 )
+from lms_desktop.school.submissions.work_status import WorkState
 
 MAX_UNANSWERED = 20
 MAX_UNREAD_MATERIALS = 5
@@ -120,7 +121,7 @@ async def load_student_overview(session: Session) -> StudentOverview:
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     statuses = await session.query(list_student_statuses, user_id, accommodations)
     return StudentOverview(
-        await session.query(list_outstanding_assignments, user_id, now, accommodations),
+        await load_to_do(session, now, accommodations),
         await session.query(list_graded_assignments, user_id, accommodations),
         materials,
         replies,
@@ -207,7 +208,10 @@ def _colours(courses: Sequence[CourseRow]) -> CourseColours:
 
 
 def _invites_posts(status: SubmissionStatusRow, now: int) -> bool:
-    return status.is_voluntary and status.is_outstanding and status.accepts_submissions(now)
+    if not (status.kind.has_posts and status.accepts_submissions(now)):
+        return False
+    work = status.status_at(now)
+    return work.facts.is_voluntary and work.state is WorkState.NOT_REQUIRED
 
 
 def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[SubmissionStatusRow]:
@@ -215,9 +219,9 @@ def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[
         status
         for status in statuses
         if status.is_practice
-        and status.submission is None
+        and status.status_at(now).state is WorkState.PRACTICE
         and status.accepts_submissions(now)
-        and not (status.exempt or has_passed(status.due, now))
+        and not has_passed(status.due, now)
     ]
     return sorted(untried, key=lambda status: status.assignment, reverse=True)[:MAX_PRACTICE_QUIZZES]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from lms_desktop.client.courses.course import format_assignment_status
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress
 from lms_desktop.client.formatting import (
@@ -17,11 +16,13 @@ from lms_desktop.client.formatting import (
     now_ms,
 )
 from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.submissions.status_labels import countdown_badge
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import DocumentStatus, IndexState
 from lms_desktop.school.courses.plan_items import ItemKind, ItemSummary
 from lms_desktop.school.deadlines import DeadlineSource, has_passed
+from lms_desktop.school.submissions.work_status import WorkState
 
 KINDS = {
     ItemKind.PAGE: (N_("Page"), "page"),
@@ -136,14 +137,13 @@ class PlanLabels:
         badges = [(_("Up next"), "accent")] if item is self.next_item else []
         if item.row.is_updated:
             badges.append((_("Updated"), "warning"))
-        if (status := item.status) is not None:
-            if status.exempt:
-                return [(_("Exempt"), "")]
-            state = format_assignment_status(status, now_ms(), self.zone)
-            tone = (
-                "success" if item.is_done else "danger" if has_passed(status.enforced_due, now_ms()) else ""
-            )
-            badges.append((state[:1].upper() + state[1:], "warning" if status.needs_resubmission else tone))
+        if item.status is not None:
+            state = item.status.status_at(now_ms()).state
+            badge = countdown_badge(item.status, now_ms(), self.zone)
+            if state in (WorkState.EXEMPT, WorkState.NOT_ASSIGNED):
+                return [badge]
+            if state not in (WorkState.NOT_OPEN, WorkState.CLOSED):  # The next badge says these, with a date.
+                badges.append(badge)
         availability = format_availability(item.availability, now_ms(), self.zone)
         return [*badges, (availability, "warning")] if availability else badges
 

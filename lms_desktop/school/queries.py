@@ -116,10 +116,15 @@ def _field_converters(cls: type[Row]) -> tuple[tuple[str, Callable[[Any], Any] |
     return tuple((name, _converter_for(hints[name])) for name in struct.__struct_fields__)
 
 
+def _cached_converter(kind: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    """Return a converter for a type with few values. Looking one up is faster than calling an enum."""
+    return cache(lambda value: None if value is None else kind(value))
+
+
 def _converter_for(hint: Any) -> Callable[[Any], Any] | None:
     for kind in (hint, *typing.get_args(hint)):
         if isinstance(kind, type) and issubclass(kind, bool | Enum):
-            return lambda value: None if value is None else kind(value)
+            return _cached_converter(kind)
         if isinstance(kind, type) and issubclass(kind, Record):
             return lambda value: decode(hint, value) if isinstance(value, bytes) else value
     return None

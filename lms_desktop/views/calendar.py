@@ -15,6 +15,7 @@ from PySide6.QtWidgets import QGridLayout, QSizePolicy, QWidget
 from lms_desktop.client.calendar import CalendarEntry, load_calendar, to_icalendar
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.i18n import N_, _, format_long_date
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import has_passed, to_local
@@ -61,9 +62,8 @@ class CalendarButton(RowButton):
         if entry.is_done:
             status = _("Done")
             tone = "success"
-        elif entry.status is not None and entry.status.is_missing(now_ms()):
-            status = _("Missing")
-            tone = "danger"
+        elif entry.status is not None and entry.status.status_at(now_ms()).is_unmet:
+            status, tone = to_do_badge(entry.status, now_ms(), zone) or ("", "")
         content = vbox(
             label(title, "strong", wrap=True),
             ElidedLabel(f"{due:%H:%M}  {course.content.title}", "small"),

@@ -13,7 +13,6 @@ from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.formatting import (
     MINUTE_MS,
-    format_availability,
     format_datetime,
     format_due,
     format_full_date,
@@ -23,6 +22,7 @@ from lms_desktop.client.formatting import (
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
+from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
 from lms_desktop.i18n import N_, _, ngettext
@@ -471,23 +471,18 @@ class StudentDashboard(DashboardPage):
         due = format_due(item.due, self.zone, now_ms())
         if item.reason is DeadlineSource.EXTENSION:
             due = _("{due} (extended for you)").format(due=due)
-        time_left = deadlines.format_time_left(item.due, now_ms(), self.zone)
-        if item.needs_resubmission:
-            time_left = _("Resubmit")
-            tone = "warning"
-        elif item.availability.is_upcoming(now_ms()):
-            time_left = format_availability(item.availability, now_ms(), self.zone)
-            tone = ""
-        elif item.due == deadlines.NO_DUE_DATE:
-            time_left = ""
+        has_due_date = item.due != deadlines.NO_DUE_DATE
+        badge = deadlines.format_time_left(item.due, now_ms(), self.zone) if has_due_date else ""
+        if item.expects_work:  # Otherwise the note below gives the status.
+            badge, tone = to_do_badge(item, now_ms(), self.zone) or (badge, tone)
         note = "" if item.expects_work else _(item.kind.wording.no_work_phrase)
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
             _subtitle(item.course_title, due, note),
             leading=self.course_icon(item.kind.wording.icon, item.course),
-            trailing=(pill(time_left, tone),) if time_left else (),
-            accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),
+            trailing=(pill(badge, tone),) if badge else (),
+            accessible_name=", ".join(filter(None, (badge, item.title, item.course_title, due))),
             wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )

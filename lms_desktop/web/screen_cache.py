@@ -11,8 +11,9 @@ from typing import Final
 import msgspec
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.i18n import _
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.web.elements import STORED_COPY, Element
 from lms_desktop.web.storage import DeviceStorage
 
@@ -40,6 +41,11 @@ def take_copy(screen: Element) -> Element | None:
     return copy
 
 
+def is_status_private(status: SubmissionStatusRow) -> bool:
+    """Return whether a status could reveal a grade, a request to resubmit or an exemption."""
+    return status.released is not None or status.needs_resubmission or status.exempt
+
+
 def storable_badges(
     status: SubmissionStatusRow | None, badges: list[tuple[str, str]]
 ) -> list[tuple[str, str]]:
@@ -48,10 +54,10 @@ def storable_badges(
     A stored screen must not reveal a grade, a request to resubmit or an exemption. In those cases the badge
     says at most that work was submitted.
     """
-    if status is None or (status.released is None and not status.needs_resubmission and not status.exempt):
+    if status is None or not is_status_private(status):
         return badges
-    done = _("Posted") if status.kind.has_posts else _("Submitted")
-    return [] if status.submission is None else [(done, "success")]
+    before_grading = WorkState.LATE if status.is_late else WorkState.SUBMITTED
+    return [] if status.submission is None else [state_badge(before_grading, status.kind)]
 
 
 def _marked(element: Element) -> Element | None:

@@ -31,6 +31,7 @@ NAMES = (
     "exam",
     "failover",
     "gateway",
+    "gradebook",
     "languages",
     "links",
     "llm",

@@ -303,7 +303,9 @@ async def check_reports(omar: Session) -> None:
 
 async def check_student(mia: Session) -> None:
     statuses = await mia.query(list_student_statuses, mia.person.number, ())
-    open_work = {row.title for row in statuses if row.is_outstanding and row.due > real_ms()}
+    open_work = {
+        row.title for row in statuses if row.status_at(real_ms()).is_outstanding and row.due > real_ms()
+    }
     assert open_work >= {"Sorting by Hand", algorithms.SORTING_QUIZ}
     assert [row.title for row in statuses if row.has_unread_grade] == [algorithms.HALVES.title]
     inbox = Counter(item.kind for item in await load_inbox(mia))

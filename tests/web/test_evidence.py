@@ -13,11 +13,7 @@ import pytest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses.course import add_assignment
-from lms_desktop.client.courses.submission_list import (
-    SubmissionState,
-    describe_due_date_change,
-    load_submission_list,
-)
+from lms_desktop.client.courses.submission_list import describe_due_date_change, load_submission_list
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grade_csv
@@ -28,6 +24,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
+from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import Classroom, new_assignment
 from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
@@ -102,7 +99,7 @@ def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
 
         submission_list = await load_submission_list(staff, assignment=assignment)
         states = {row.student: submission_list.state(row) for row in submission_list.statuses}
-        assert states[student.person.number] is SubmissionState.LATE
+        assert states[student.person.number] is WorkState.LATE
         now = await staff.now_ms()
         assert "will be marked on time" in " ".join(
             describe_due_date_change(submission_list, now + MINUTE, now)

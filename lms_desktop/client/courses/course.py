@@ -26,7 +26,6 @@ from lms_desktop.client.courses.versions import content_to_edit, get_stored_file
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.formatting import format_unsubmitted
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
@@ -441,27 +440,3 @@ def with_scale(old: Assignment, new: Assignment, *, rescale: bool) -> Assignment
 async def open_assignment(session: Session, *, assignment: int) -> StoredFiles:
     """Return an assignment's attachments."""
     return get_stored_files(session, (await get_assignment(session, assignment)).content)
-
-
-def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -> str:
-    """Return a short status for an assignment list: "graded", "submitted" or the time remaining.
-
-    Args:
-        now: Current time in ms UTC.
-        zone: IANA time zone name.
-    """
-    if status.needs_resubmission:
-        return _("returned")
-    if status.is_graded:
-        return _("graded")
-    if status.submission is not None:
-        return _("posted") if status.kind.has_posts else _("submitted")
-    if status.held is not None:
-        return _("waiting to be accepted")
-    if not status.expects_work:
-        return _(status.kind.wording.no_work_phrase)
-    if status.is_waived:
-        return _("not required")
-    if status.is_voluntary:
-        return _("optional")
-    return format_unsubmitted(status.due, zone, now, status.kind)

@@ -15,8 +15,10 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.solutions import get_assignment_titles, get_last_deadlines
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.records import LoadedRecord, load_records
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import list_assignments
@@ -124,15 +126,15 @@ class PlanItem(NamedTuple):
         """Whether the student has opened this material, or has submitted or been graded for this work."""
         if (status := self.status) is None:
             return self.row.is_read
-        return bool(status.submission or status.released) and not status.needs_resubmission
+        return status.status_at(now_ms()).is_done
 
     @property
     def counts_for_progress(self) -> bool:
         """Whether the item counts in the student's progress. Headings and undone optional work do not."""
         if self.status is None:
             return not self.is_heading
-        is_optional = self.status.exempt or self.status.is_waived or not self.status.expects_work
-        return self.is_done or not (is_optional or self.status.is_voluntary)
+        status = self.status.status_at(now_ms())
+        return status.is_done or status.is_required
 
 
 @dataclass(frozen=True)
@@ -247,22 +249,28 @@ async def load_plan(session: Session, course: int) -> Plan:
     Raises:
         InvalidInputError: The course has not been replicated to this machine.
     """
-    row = await get_course(session, course)
-    return await (_load_with_drafts if row.is_staff else load_published_plan)(session, row)
+    row, own = await asyncio.gather(get_course(session, course), _load_own_statuses(session, course))
+    return await (_load_with_drafts(session, row) if row.is_staff else _load_published(session, row, own))
 
 
 async def load_published_plan(session: Session, course: CourseRow) -> Plan:
     """Load the plan as students see it. A draft section appears, unnamed, only if it has published items."""
-    user = session.person.number
-    if course.is_student:
-        accommodations = await load_accommodations(session)  # first, since a gateway needs its permits
-        own, rows = await asyncio.gather(
-            session.query(list_student_statuses, user, accommodations),
-            session.query(list_plan_items, course.course, user),
-        )
-    else:
-        own = []
-        rows = await session.query(list_plan_items, course.course, user)
+    return await _load_published(session, course, await _load_own_statuses(session, course.course))
+
+
+async def _load_own_statuses(session: Session, course_id: int) -> list[SubmissionStatusRow]:
+    if session.person.role is not Role.STUDENT:
+        return []
+    accommodations = await load_accommodations(session)  # A gateway also needs its permits to list the plan.
+    rows = await session.query(list_student_statuses, session.person.number, accommodations)
+    return [row for row in rows if row.course == course_id]
+
+
+async def _load_published(session: Session, course: CourseRow, own: list[SubmissionStatusRow]) -> Plan:
+    own, rows = await asyncio.gather(
+        open_grades(session, own if course.is_student else []),
+        session.query(list_plan_items, course.course, session.person.number),
+    )
     statuses = {status.assignment: status for status in own}
     unlisted = {number for number, status in statuses.items() if not status.is_listed}
     items = []

@@ -2,8 +2,10 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
-from enum import Enum, StrEnum, auto
+from enum import Enum, auto
 from pathlib import Path
+
+from msgspec.structs import replace as replace_fields
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.granted_time import excuse_granted_time, load_granted_time
@@ -11,6 +13,7 @@ from lms_desktop.client.courses.overrides import load_accommodations, load_overr
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import list_announcement_readers
@@ -18,42 +21,19 @@ from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_material_readers
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submissions.submission_status import (
-    ScriptState,
-    SubmissionStatusRow,
-    list_assignment_statuses,
-)
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.work_status import WorkState
 
-
-class SubmissionState(StrEnum):
-    """A student's submission state as shown on the submission list. The values appear in CSV exports."""
-
-    NOT_SUBMITTED = "missing"
-    OVERDUE = "overdue"
-    ON_TIME = "on_time"
-    LATE = "late"
-    EXEMPT = "exempt"
-    NOT_ASSIGNED = "not_assigned"
-    NOTHING_TO_SUBMIT = "nothing_to_submit"
-    NO_SCRIPT = "no_script"
-    ABSENT = "absent"
-    TO_GRADE = "to_grade"
-    SCRIPT_CHANGED = "script_changed"
-    DRAFT_GRADE = "draft_grade"
-    GRADED = "graded"
-
-
-def _paper_state(status: SubmissionStatusRow) -> SubmissionState:
-    """Return a student's state for work on paper. They can have a grade without any scanned pages."""
-    if status.has_script_change:
-        return SubmissionState.SCRIPT_CHANGED
-    if status.script_state is ScriptState.ABSENT:
-        return SubmissionState.ABSENT
-    if status.script_state is ScriptState.TO_GRADE:
-        return SubmissionState.TO_GRADE
-    if status.grade is None:
-        return SubmissionState.NO_SCRIPT
-    return SubmissionState.DRAFT_GRADE if status.has_draft_grade else SubmissionState.GRADED
+_CSV_STATES = {
+    WorkState.NOT_OPEN: "missing",
+    WorkState.NOT_SUBMITTED: "missing",
+    WorkState.CLOSED: "missing",
+    WorkState.MISSING: "overdue",
+    WorkState.SUBMITTED: "on_time",
+    WorkState.SCANNED: "to_grade",
+    WorkState.DRAFT: "draft_grade",
+}
+"""The values that schools' scripts know from earlier releases. Other states are exported by name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,21 +54,10 @@ class SubmissionList:
     excused: dict[tuple[int, int], GrantedTime] = field(default_factory=dict)
     """Extra quiz time by (assignment, student). Empty unless the course's late policy excuses that time."""
 
-    def state(self, status: SubmissionStatusRow) -> SubmissionState:
-        """Classify a student's submission as of `now_ms`."""
-        if status.exempt:
-            return SubmissionState.EXEMPT if status.is_assigned else SubmissionState.NOT_ASSIGNED
-        if status.kind.has_scripts:
-            return _paper_state(status)
-        if status.timing is None and not status.expects_work:
-            return SubmissionState.NOTHING_TO_SUBMIT
-        if status.timing is None:
-            return (
-                SubmissionState.OVERDUE
-                if deadlines.has_passed(status.enforced_due, self.now_ms)
-                else SubmissionState.NOT_SUBMITTED
-            )
-        return SubmissionState.LATE if status.is_late else SubmissionState.ON_TIME
+    def state(self, row: SubmissionStatusRow) -> WorkState:
+        """Return how a student's work arrived. For a test on paper, return how far its grading has got."""
+        status = row.status_at(self.now_ms)
+        return status.state if row.kind.has_scripts else status.delivery
 
 
 async def load_submission_list(session: Session, *, assignment: int) -> SubmissionList:
@@ -104,6 +73,7 @@ async def load_submission_list(session: Session, *, assignment: int) -> Submissi
         entry.content for target, entry in all_overrides.effective.items() if target[0] == assignment
     ]
     statuses = await session.query(list_assignment_statuses, *query_args, all_overrides.accommodations)
+    statuses = await open_grades(session, statuses, unsubmitted_only=True)
     excused = {}
     if row.quiz is not None and (await load_scheme(session, row.course)).late.excuses_granted_time:
         students = [status.student for status in statuses]
@@ -130,6 +100,7 @@ async def reload_statuses(
         accommodations,
         tuple(students),
     )
+    rows = await open_grades(session, rows, unsubmitted_only=True)
     changed = {row.student: row for row in await excuse_granted_time(session, rows)}
     statuses = tuple(changed.get(row.student, row) for row in submission_list.statuses)
     return replace(submission_list, statuses=statuses, now_ms=await session.now_ms())
@@ -171,7 +142,7 @@ async def export_submission_list(
             (
                 status.name,
                 status.username,
-                submission_list.state(status).value,
+                _export_state(submission_list.state(status)),
                 format_iso_time(status.due, zone),
                 format_iso_time(status.submitted, zone),
                 format_iso_time(status.extended, zone),
@@ -181,6 +152,10 @@ async def export_submission_list(
             for status in rows
         ),
     )
+
+
+def _export_state(state: WorkState) -> str:
+    return _CSV_STATES.get(state, state.name.lower())
 
 
 async def export_readers(session: Session, *, rows: Iterable[ReaderRow], destination: Path) -> Path:
@@ -252,8 +227,9 @@ def _find_effects(
     if not status.expects_work:
         return effects
     if status.submitted is None:
-        overdue = deadlines.has_passed(deadlines.enforced_due(new.due, status.absences), now_ms)
-        was_overdue = deadlines.has_passed(status.enforced_due, now_ms)
+        moved = replace_fields(status, due=new.due, reason=new.reason)
+        overdue = moved.status_at(now_ms).is_missing
+        was_overdue = status.status_at(now_ms).is_missing
         if overdue != was_overdue:
             effects.append(_Effect.BECOMES_OVERDUE if overdue else _Effect.NO_LONGER_OVERDUE)
     else:

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, NO_TERM, GradeItemRule, GradingScheme
@@ -14,10 +14,18 @@ from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.work_kinds import NOTHING_TO_SUBMIT, WorkKind
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
-from lms_desktop.school.submissions.submission_status import ScriptState
+from lms_desktop.school.submissions.work_status import (
+    GradeResult,
+    ScriptState,
+    WorkDates,
+    WorkFacts,
+    WorkStatus,
+    work_status,
+)
 
 MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
@@ -59,6 +67,11 @@ class GradeItem:
         return GradingType.POINTS if self.assignment is None else self.assignment.content.grading
 
     @property
+    def kind(self) -> WorkKind:
+        """What the column's work can do. A manual column has nothing to submit."""
+        return NOTHING_TO_SUBMIT if self.assignment is None else self.assignment.content.kind
+
+    @property
     def is_override(self) -> bool:
         return self.is_term_override or self.id == FINAL_OVERRIDE
 
@@ -81,13 +94,27 @@ class GradeItem:
 
 
 class GradeMark(NamedTuple):
-    """One version of a grade. `calculate_line` derives `points` and `days_late` from `score`."""
+    """One version of a grade. `calculate_line` derives `points` and `days_late` from `score`.
+
+    Attributes:
+        unscored: What the grade contains if it has no score, such as feedback.
+    """
 
     points: int | None = None
     exempt: bool = False
     days_late: int = 0
     unreadable: bool = False
     score: Score | None = None
+    unscored: GradeResult = GradeResult.NONE
+
+    @property
+    def result(self) -> GradeResult:
+        """What the grade contains, once `points` have been derived."""
+        if self.unreadable:
+            return GradeResult.UNREADABLE
+        if self.points is None:
+            return self.unscored
+        return GradeResult.POINTS if self.points else GradeResult.ZERO
 
 
 class GradebookCell(NamedTuple):
@@ -96,7 +123,7 @@ class GradebookCell(NamedTuple):
     Attributes:
         latest: The draft if there is one, otherwise the released grade.
         record: The ID of `latest`.
-        missing: Overdue and not submitted.
+        status: What screens display. `calculate_line` derives it from the other fields.
         missing_files: Required files that the submission lacks.
         extended: The end of the student's extension, in Unix ms.
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
@@ -113,7 +140,7 @@ class GradebookCell(NamedTuple):
     submitted: bool = False
     needs_grading: bool = False
     late: bool = False
-    missing: bool = False
+    status: WorkStatus = work_status(WorkFacts())
     missing_files: tuple[RequiredFile, ...] = ()
     extended: int | None = None
     absences: deadlines.Absences = ()
@@ -123,6 +150,8 @@ class GradebookCell(NamedTuple):
     is_held_rejected: bool = False
     released_at: int | None = None
     script_state: ScriptState | None = None
+    has_script_change: bool = False
+    is_returned: bool = False
 
 
 class GradebookLine(NamedTuple):
@@ -223,18 +252,13 @@ class Gradebook:
         return not course.archived and (course.is_staff if item.is_override else course.teaches)
 
 
-def is_missing(cell: GradebookCell, due: int, now: int) -> bool:
-    """Return whether work with the effective due date `due` is missing at `now` (Unix ms)."""
-    return not cell.submitted and not cell.released.exempt and deadlines.has_passed(due, now)
-
-
 def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookLine:
-    """Derive a line's points, lateness and, if it has all its cells, total at `now` (Unix ms).
+    """Derive a line's points, lateness, statuses and, if it has all its cells, total at `now` (Unix ms).
 
     The gradebook, previews and histories all use this, so they agree.
     """
     cells = tuple(
-        _calculate_cell(book.scheme, item, cell, now)
+        _calculate_cell(book.scheme, item, cell, now, is_inactive=line.former or book.course.archived)
         for item, cell in zip(book.columns, line.cells, strict=False)
     )
     line = line._replace(cells=cells)
@@ -249,7 +273,14 @@ def total_line(book: Gradebook, line: GradebookLine) -> GradebookLine:
         for item, cell in zip(book.columns, cells, strict=True)
     ]
     entries = [
-        GradeEntry(item.rule, item.points, mark.points, mark.exempt, cell.missing, mark.days_late)
+        GradeEntry(
+            item.rule,
+            item.points,
+            mark.points,
+            mark.exempt,
+            cell.status.is_unmet and not mark.unreadable,
+            mark.days_late,
+        )
         for item, cell, mark in zip(book.items, cells, marks, strict=False)
     ]
     terms = _total_terms(book, entries, marks)
@@ -280,19 +311,82 @@ def _has_unreadable(marks: Sequence[GradeMark]) -> bool:
     return any(mark.unreadable and not mark.exempt for mark in marks)
 
 
-def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int) -> GradebookCell:
-    due = deadlines.NO_DUE_DATE
-    if item.assignment is not None and item.assignment.content.expects_work:
-        due = deadlines.effective_deadline(item.assignment.content.due, cell.extended).due
-        due = deadlines.enforced_due(due, cell.absences)
+def _calculate_cell(
+    scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int, *, is_inactive: bool
+) -> GradebookCell:
+    row = item.assignment
+    if row is None:
+        return _calculate_manual_cell(scheme, item, cell)
+    content = row.content
+    kind = content.kind
+    due, dates = _own_dates(
+        content.opens, content.due, content.closes, row.closed, cell.extended, cell.absences, now
+    )
+    released, latest = _calculate_marks(
+        scheme, item, cell, due if kind.expects_work else deadlines.NO_DUE_DATE
+    )
+    facts = WorkFacts(
+        dates=dates,
+        expects_work=kind.expects_work,
+        has_posts=kind.has_posts,
+        takes_points=content.grading is not GradingType.UNGRADED,
+        is_practice=row.quiz is not None and content.grading is GradingType.UNGRADED,
+        is_inactive=is_inactive or item.archived,
+        is_assigned=not (content.selected_only and released.exempt),
+        is_exempt=released.exempt,
+        is_submitted=cell.submitted,
+        is_late=cell.late,
+        needs_grading=cell.needs_grading,
+        is_returned=cell.is_returned,
+        is_held=cell.is_held,
+        is_held_rejected=cell.is_held_rejected,
+        script=cell.script_state,
+        has_script_change=cell.has_script_change,
+        released=released.result,
+        draft=latest.result if cell.is_draft else GradeResult.NONE,
+    )
+    return cell._replace(latest=latest, released=released, status=work_status(facts))
+
+
+def _calculate_manual_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell) -> GradebookCell:
+    released, latest = _calculate_marks(scheme, item, cell, deadlines.NO_DUE_DATE)
+    if cell.is_draft:
+        # In a manual column, an exemption and the removal of a grade are also drafts until they are released.
+        is_change = latest != released
+        draft = latest.result or (GradeResult.UNOPENED if is_change else GradeResult.NONE)
+        facts = WorkFacts(is_exempt=released.exempt and not is_change, released=released.result, draft=draft)
+    else:
+        facts = WorkFacts(is_exempt=released.exempt, released=released.result)
+    return cell._replace(latest=latest, released=released, status=work_status(facts))
+
+
+@lru_cache(maxsize=1_024)
+def _own_dates(
+    opens: int | None,
+    due: int,
+    closes: int | None,
+    closed: bool,
+    extended: int | None,
+    absences: deadlines.Absences,
+    now: int,
+) -> tuple[int, WorkDates]:
+    """Return a student's enforced due date, and which dates have passed. Most classmates share the result."""
+    deadline = deadlines.effective_deadline(due, extended)
+    availability = deadlines.Availability(deadline, opens, closes, extended, closed)
+    return deadlines.enforced_due(deadline.due, absences), WorkDates.at(now, availability, absences)
+
+
+def _calculate_marks(
+    scheme: GradingScheme, item: GradeItem, cell: GradebookCell, due: int
+) -> tuple[GradeMark, GradeMark]:
+    """Return a cell's released and latest grade, with their points and days late."""
 
     def calculate(mark: GradeMark) -> GradeMark:
         if mark.score is None:
-            return GradeMark(exempt=mark.exempt, unreadable=mark.unreadable)
+            return GradeMark(exempt=mark.exempt, unreadable=mark.unreadable, unscored=mark.unscored)
         points, days = mark.score.counted(item.scale, item.points, due, scheme.late, cell.granted)
         is_unknown = mark.score.has_unknown_deduction(due, scheme.late, cell.granted)
         return GradeMark(points, mark.exempt, days, is_unknown, mark.score)
 
     released = calculate(cell.released)
-    latest = released if cell.latest == cell.released else calculate(cell.latest)
-    return cell._replace(latest=latest, released=released, missing=is_missing(cell, due, now))
+    return released, released if cell.latest == cell.released else calculate(cell.latest)

@@ -8,8 +8,9 @@ from lms_desktop.assessment.totals import Contribution, Treatment
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.terms import describe_period, term_name
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.submissions.submission_status import ScriptState
+from lms_desktop.school.submissions.work_status import WorkState
 
 WEEKDAYS = (
     N_("Monday"),
@@ -28,6 +29,17 @@ _TREATMENTS = {
     Treatment.UNGRADED: N_("Not graded"),
     Treatment.EXCLUDED: N_("Not counted"),
 }
+_EXPLAINED_STATES = (
+    WorkState.MISSING,
+    WorkState.HELD,
+    WorkState.REJECTED,
+    WorkState.NOT_REQUIRED,
+    WorkState.UNDER_REVIEW,
+    WorkState.NO_SCRIPT,
+    WorkState.ABSENT,
+    WorkState.SCANNED,
+)
+"""The states that say why an item has no points, or counts as zero."""
 
 
 class ExplainedItem(NamedTuple):
@@ -99,8 +111,7 @@ def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
             "" if item.rule.category is None else category_name(book.scheme.categories[item.rule.category])
         )
         earned = None if part.treatment in (Treatment.EXEMPT, Treatment.UNGRADED) else part.earned
-        is_unassigned = cell.released.exempt and item.assignment and item.assignment.content.selected_only
-        note = _("Not assigned") if is_unassigned else _note(cell, part)
+        note = _note(item, cell, part)
         if book.terms and item.rule.category is not None and not item.find_term(book.terms):
             note = " · ".join(filter(None, (note, _("Not in any term"))))
         explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note))
@@ -111,20 +122,14 @@ def _ratio(earned: int | None, possible: int) -> str:
     return f"{format_points(earned)} / {format_points(possible)}"
 
 
-def format_script_state(state: ScriptState) -> str:
-    """Say what staff have from a student for work on paper, as a phrase in lower case."""
-    if state is ScriptState.NO_SCRIPT:
-        return _("no script")
-    return _("absent") if state is ScriptState.ABSENT else _("scanned")
-
-
-def _note(cell: GradebookCell, part: Contribution) -> str:
+def _note(item: GradeItem, cell: GradebookCell, part: Contribution) -> str:
     mark = cell.released
-    if mark.unreadable:
-        return _("Cannot be opened")
-    notes = [_("Missing") if cell.missing and mark.points is None else "", _(_TREATMENTS[part.treatment])]
-    if cell.script_state is ScriptState.ABSENT or (cell.script_state is not None and mark.points is None):
-        notes.insert(0, format_script_state(cell.script_state).capitalize())
+    status = cell.status.without_drafts()
+    if status.state in (WorkState.NOT_ASSIGNED, WorkState.UNREADABLE):
+        return state_badge(status.state, item.kind)[0]
+    state = WorkState.ABSENT if status.delivery is WorkState.ABSENT else status.state
+    reason = state_badge(state, item.kind)[0] if state in _EXPLAINED_STATES else ""
+    notes = [reason, _(_TREATMENTS[part.treatment])]
     if part.penalty:
         text = ngettext(
             "{n} day late: {points} − {penalty}", "{n} days late: {points} − {penalty}", mark.days_late
@@ -216,6 +221,8 @@ def explain_scheme(scheme: GradingScheme) -> str:
     if scheme.scale:
         steps = ", ".join(f"{step.label}\u00a0≥\u00a0{format_percent(step.minimum)}" for step in scheme.scale)
         sentences.append(_("Grading scale: {steps}.").format(steps=steps))
+    if scheme.pass_mark is not None:
+        sentences.append(_("Pass mark: {percent}.").format(percent=format_percent(scheme.pass_mark)))
     return " ".join(sentences)
 
 

@@ -40,6 +40,7 @@ from lms_desktop.school.gradebook.grade_transfers import (
 from lms_desktop.school.gradebook.gradebook import ManualGrade
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records
+from lms_desktop.school.submissions.work_status import WorkState
 
 ItemMapping = Mapping[int, int]
 """The new course's column for each accepted grade, both as `GradeItem.id`."""
@@ -73,7 +74,7 @@ def format_offered(grade: OfferedGrade) -> str:
 async def list_offerable(session: Session, *, course: int, student: int) -> tuple[OfferedGrade, ...]:
     """Return a current or former student's released grades, exemptions and zeros for missing work.
 
-    The final override is left out.
+    The final override is left out, and so is the zero for work that is held or has a draft grade.
 
     Raises:
         CannotDecryptError: One of them cannot be read.
@@ -90,13 +91,26 @@ async def list_offerable(session: Session, *, course: int, student: int) -> tupl
             item.title,
             None if cell.released.exempt else part.earned,
             item.points,
-            missing=not cell.released.exempt and cell.released.points is None,
+            missing=cell.status.is_missing,
         )
         for line in book.lines
         if line.total
         for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False)
-        if part.treatment is not Treatment.UNGRADED
+        if part.treatment is not Treatment.UNGRADED and not cell.status.is_provisional
     )
+
+
+async def describe_unsettled(session: Session, *, course: int, student: int) -> str:
+    """Name the student's drafts and held work, which an offer leaves out, or return ""."""
+    book = await load_gradebook(session, course=course, student=student, former=True)
+    titles = [
+        item.title
+        for line in book.lines
+        for item, cell in zip(book.items, line.cells, strict=False)
+        if cell.status.state is WorkState.DRAFT or cell.status.held or cell.status.is_provisional
+    ]
+    text = _("Draft grades and work that you have not accepted are not transferred: {titles}.")
+    return text.format(titles=", ".join(titles)) if titles else ""
 
 
 async def load_extra_percent(session: Session, *, course: int, student: int) -> int:

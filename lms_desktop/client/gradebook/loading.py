@@ -35,6 +35,7 @@ from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, res
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.scores import Score
+from lms_desktop.client.submissions.statuses import grade_result
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
 from lms_desktop.school.courses.overrides import Accommodations
@@ -262,14 +263,18 @@ class GradebookLoader:
         )
         files = await self._find_missing_files(statuses, assignments) if check_files else {}
         granted = await self._load_granted_time(students, assignments)
-        self.due_dates.update(status.due for status in statuses if status.is_outstanding)
+        self.due_dates.update(
+            status.due for status in statuses if status.submission is None and status.expects_work
+        )
 
         def mark_of(grade: int | None, status: SubmissionStatusRow, *, rescored: bool = False) -> GradeMark:
             if grade is None:
                 return GradeMark(exempt=status.exempt)
             stored = marks[grade].stored
             score = marks[grade].rescored if rescored else stored.score
-            return GradeMark(exempt=status.exempt, unreadable=stored.unreadable, score=score)
+            return GradeMark(
+                exempt=status.exempt, unreadable=stored.unreadable, score=score, unscored=stored.unscored
+            )
 
         def granted_to(status: SubmissionStatusRow) -> GrantedTime:
             return granted.get((status.assignment, status.student), NO_GRANTED_TIME)
@@ -303,6 +308,8 @@ class GradebookLoader:
                 is_held_rejected=status.is_held_rejected,
                 released_at=status.released_at,
                 script_state=status.script_state,
+                has_script_change=status.has_script_change,
+                is_returned=status.needs_resubmission,
                 granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,
@@ -412,7 +419,8 @@ class GradebookLoader:
             current = rescore_grade(grade, scoring.maximum, rubric, scoring.concurrent)
             if current.points != grade.points:
                 rescored = Score.of(current, scoring.scale, scoring.submitted)
-        return _Marks(GradeMark(score=score), rescored, hash(grade))
+        mark = GradeMark(unscored=grade_result(stored)) if score is None else GradeMark(score=score)
+        return _Marks(mark, rescored, hash(grade))
 
     async def _find_missing_files(
         self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]

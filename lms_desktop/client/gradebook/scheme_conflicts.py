@@ -26,6 +26,7 @@ _LABELS: Final = {
     "late": N_("Late and missing work"),
     "missing_as_zero": N_("Late and missing work"),
     "scale": N_("Grading scale"),
+    "pass_mark": N_("Pass mark"),
     "weighted_by_term": N_("Weights of the terms"),
     "term_weights": N_("Weights of the terms"),
     "category": N_("Category of {title}"),

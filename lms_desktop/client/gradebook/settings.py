@@ -5,6 +5,7 @@ import secrets
 import time
 from collections.abc import Sequence
 from datetime import date
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -39,13 +40,22 @@ MAX_SKIPPED_DAYS = 180
 This is longer than any summer break, and shorter than a school year.
 """
 _ISO_DATE = r"(\d{4}-\d\d-\d\d)"
+
+
+class ScalePreset(NamedTuple):
+    """A common grading scale as `parse_scale` reads it, and its pass mark in hundredths of a per cent."""
+
+    text: str
+    pass_mark: int
+
+
 SCALE_PRESETS = {
-    N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",
-    N_(
-        "A to F with plus and minus"
-    ): "A 94\nA- 90\nB+ 87\nB 84\nB- 80\nC+ 77\nC 74\nC- 70\nD+ 67\nD 64\nD- 61\nF 0",
-    N_("1 (best) to 6"): "1 92\n2 81\n3 67\n4 50\n5 30\n6 0",
-    N_("Pass or fail"): N_("Pass 50\nFail 0"),
+    N_("A to F"): ScalePreset("A 90\nB 80\nC 70\nD 60\nF 0", 6000),
+    N_("A to F with plus and minus"): ScalePreset(
+        "A 94\nA- 90\nB+ 87\nB 84\nB- 80\nC+ 77\nC 74\nC- 70\nD+ 67\nD 64\nD- 61\nF 0", 6100
+    ),
+    N_("1 (best) to 6"): ScalePreset("1 92\n2 81\n3 67\n4 50\n5 30\n6 0", 5000),
+    N_("Pass or fail"): ScalePreset(N_("Pass 50\nFail 0"), 5000),
 }
 
 

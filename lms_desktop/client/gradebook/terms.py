@@ -18,7 +18,7 @@ class PeriodResult(NamedTuple):
     Attributes:
         percent: In hundredths, after any override. None if nothing counts yet, or it cannot be calculated.
         letter: The grade on the course's scale, or "".
-        missing: The number of overdue items that have neither a submission nor a released grade.
+        missing: The number of items that the student sees as missing.
         unreadable: A grade that would count cannot be decrypted.
     """
 
@@ -136,6 +136,6 @@ def period_results(book: Gradebook, term: int | None = None) -> dict[int, Period
 
 def _count_missing(book: Gradebook, line: GradebookLine) -> int:
     return sum(
-        item.is_visible and cell.missing and cell.released.points is None and not cell.released.unreadable
+        item.is_visible and cell.status.without_drafts().is_missing
         for item, cell in zip(book.items, line.cells, strict=False)
     )

@@ -31,7 +31,8 @@ from lms_desktop.client.files.csv_export import (
 )
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
 from lms_desktop.client.files.file_names import fold_name, portable_name
-from lms_desktop.client.grading.grade_csv import describe_unsubmitted
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.grade_csv import describe_delivery
 from lms_desktop.client.grading.grading_list import (
     GradingList,
     GradingRow,
@@ -294,7 +295,7 @@ def _index_rows(
         common = (student.username, student.name)
         due = format_iso_time(student.due, zone)
         if job is None or student.student in failed:
-            status = describe_unsubmitted(student) if student.current_version is None else "failed"
+            status = describe_delivery(student, now_ms()) if student.current_version is None else "failed"
             lines.append((*common, "", status, None, "", due, "", None, "", "", assignment))
             continue
         version = job.submission.version

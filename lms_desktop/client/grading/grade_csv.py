@@ -25,13 +25,14 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.name_matching import PersonMatcher
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.grading.grades import list_assignment_grades
-from lms_desktop.school.submissions.submission_status import ScriptState
+from lms_desktop.school.submissions.work_status import WorkState
 
 EXEMPT_MARKER = "EX"
 UNREADABLE_MARKER = "UNREADABLE"
@@ -76,29 +77,28 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
     )
 
 
-def describe_unsubmitted(student: GradingRow) -> str:
-    """Return the untranslated status, for a CSV file, of a student without a submission."""
-    match student.script_state:
-        case None:
-            return "missing" if student.expects_work else "nothing to submit"
-        case ScriptState.NO_SCRIPT:
-            return "no script"
-        case ScriptState.ABSENT:
-            return "absent"
-    return "scanned"
+def describe_delivery(student: GradingRow, now: int) -> str:
+    """Return how a student's work arrived, or why it has not by `now` (Unix ms), for a CSV file.
+
+    The value is not translated, and those of earlier releases are kept, because schools' scripts read them.
+    """
+    match state := student.status_at(now).delivery:
+        case WorkState.SUBMITTED:
+            return "on time"
+        case WorkState.NOT_ASSIGNED:
+            return "exempt"
+        case WorkState.NOT_OPEN | WorkState.NOT_SUBMITTED | WorkState.CLOSED:
+            return "missing"
+    return state.name.lower().replace("_", " ")
 
 
 def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tuple[Cell, ...]:
     value = student.latest_grade or GradeContent()
     version = student.counted_version
     state = "none" if student.released is None else "released"
-    status = describe_unsubmitted(student)
-    if student.exempt:
-        status = "exempt"
-    elif version is not None:
-        status = "late" if version.is_late else "on time"
-    elif student.first_post is not None:
-        status = "late" if student.is_late else "on time"
+    status = describe_delivery(student, now_ms())
+    if version is not None and not (version.is_current or student.exempt):
+        status = "late" if version.is_late else "on time"  # The row describes this earlier version.
     if student.has_unreleased_changes or student.has_autosave:
         state = "draft"
     points = _format_points(value.points)

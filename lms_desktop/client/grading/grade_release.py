@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GRADE, GradeContent, encryption_context
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grade_attachments import release_attachments, require_unchanged_scripts
 from lms_desktop.client.grading.grade_drafts import find_grade_to_replace, save_rescored_drafts
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.grading_list import (
     GradingList,
     GradingRow,
-    awaits_marks,
     list_members_with_keys,
     rubric_withhold_reason,
     would_remove_points,
@@ -28,6 +28,8 @@ from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.script_release import find_stray_annotations
 from lms_desktop.client.grading.script_status import count_unassigned_pages
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions.status_labels import state_badge
+from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow
@@ -153,8 +155,8 @@ def _may_sit_later(row: GradingRow) -> bool:
 def _release_warning(row: GradingRow) -> str:
     if row.saved_grade is not None and awaits_marks(row.saved_grade):
         return _("answers to grade")
-    if row.held is not None:
-        return _("Rejected") if row.is_held_rejected else _("After closing")
+    if held := row.status_at(now_ms()).held:
+        return state_badge(held, row.kind)[0]
     if row.current_submission is None and row.expects_work:
         return _("not posted") if row.kind.has_posts else _("not submitted")
     if row.is_outdated:

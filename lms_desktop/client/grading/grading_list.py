@@ -44,6 +44,7 @@ from lms_desktop.client.grading.script_status import ScriptStatus, load_script_s
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
+from lms_desktop.client.submissions.statuses import awaits_marks, grade_result
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
@@ -51,6 +52,7 @@ from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.queries import IdFilter
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 from lms_desktop.wire import Since
 
 
@@ -97,6 +99,21 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     has_stale_zero: Annotated[bool, Since(2)] = False
     first_post: Annotated[int | None, Since(2)] = None
     script: Annotated[ScriptStatus, Since(2)] = ScriptStatus()
+
+    def facts(self, now: int) -> WorkFacts:
+        """Add what the grader knows: the decrypted grades and script, and any autosave on this computer."""
+        is_changed = self.has_unreleased_changes or self.has_autosave
+        draft = grade_result(self.latest_grade) if is_changed else GradeResult.NONE
+        if self.decryption_error and not self.has_autosave:
+            draft = GradeResult.UNREADABLE
+        facts = super().facts(now)
+        return facts._replace(
+            is_submitted=self.current_submission is not None,
+            needs_grading=self.is_outdated or self.has_stale_zero,
+            has_script_change=self.is_script_changed,
+            released=grade_result(self.released_grade),
+            draft=draft,
+        )
 
     @property
     def has_script(self) -> bool:
@@ -589,12 +606,6 @@ async def open_submission(session: Session, *, version: SubmissionRow) -> Decryp
     return DecryptedSubmission(
         session, version, item_key, await load_file_list(session, version, item_key, details)
     )
-
-
-def awaits_marks(grade: GradeContent) -> bool:
-    """Return whether a quiz grade has no points because staff must still grade an answer."""
-    attempts = grade.rubric.attempts if grade.rubric else ()
-    return grade.points is None and any(attempt.points is None for attempt in attempts)
 
 
 def would_remove_points(row: GradingRow, grade: GradeContent) -> bool:

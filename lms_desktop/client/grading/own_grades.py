@@ -1,6 +1,7 @@
 """A student's own list of grades."""
 
 import asyncio
+from typing import Annotated
 
 from msgspec.structs import asdict
 
@@ -11,6 +12,8 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
+from lms_desktop.client.submissions.status_labels import work_badge
+from lms_desktop.client.submissions.statuses import grade_result, load_grade_results
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
 )
@@ -21,6 +24,8 @@ from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_student_statuses,
 )
+from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
+from lms_desktop.wire import Since
 
 
 class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
@@ -28,6 +33,10 @@ class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
 
     content: GradeContent
     late_penalty: int = 0
+    result: Annotated[GradeResult, Since(3)] = GradeResult.NONE
+
+    def facts(self, now: int) -> WorkFacts:
+        return super().facts(now)._replace(released=self.result)
 
     @property
     def earned(self) -> int | None:
@@ -51,11 +60,17 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
     graded = [(rows[status.released], status) for status in statuses if status.released in rows]
     counted = await count_own_grades(session, graded)
     grades = {status.assignment: grade for (_row, status), grade in zip(graded, counted, strict=True)}
+    # A grade that awaits the student's new keys has an explanation as its feedback, but is not feedback.
+    unscored = [row.grade for row, status in graded if grades[status.assignment].content.points is None]
+    results = await load_grade_results(session, unscored)
     entries = []
     for status in statuses:
         content, penalty = grades.get(status.assignment, OwnGrade(GradeContent()))
         if status.is_listed:
-            entries.append(StudentGradeEntry(**asdict(status), content=content, late_penalty=penalty))
+            result = results.get(status.released or 0, grade_result(content))
+            entries.append(
+                StudentGradeEntry(**asdict(status), content=content, late_penalty=penalty, result=result)
+            )
     return tuple(entries)
 
 
@@ -63,30 +78,7 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     """Return the label and colour tone for an assignment's status."""
     if entry.has_unread_grade:
         return _("New"), "accent"
-    if entry.needs_resubmission:
-        return _("Returned"), "warning"
-    if entry.released is not None:
-        return _("Feedback") if entry.content.points is None else _("Graded"), "success"
-    if entry.exempt:
-        return _("Selected students") if entry.selected_only else _("Exempt"), ""
-    if entry.submission is not None:
-        on_time = _("Posted") if entry.kind.has_posts else _("Submitted")
-        return (_("Late"), "warning") if entry.is_late else (on_time, "")
-    if entry.held is not None:
-        return _("Rejected") if entry.is_held_rejected else _("After closing"), "warning"
-    return _unsubmitted_badge(entry)
-
-
-def _unsubmitted_badge(entry: StudentGradeEntry) -> tuple[str, str]:
-    if not entry.expects_work:
-        return _(entry.kind.wording.no_work_badge), ""
-    if entry.is_practice:
-        return _("Practice"), ""
-    if entry.is_waived or entry.is_voluntary:
-        return _("Not required"), ""
-    if entry.is_missing(now_ms()):
-        return _("Missing"), "danger"
-    return _("Not posted") if entry.kind.has_posts else _("Not submitted"), ""
+    return work_badge(entry, now_ms())
 
 
 def format_score(entry: StudentGradeEntry) -> str:

@@ -14,12 +14,14 @@ from lms_desktop.client.encryption import QUESTION, QuestionContent, encrypt_ite
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages.threads import validate_post
 from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_groups, list_members
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.messages.threads import StaffThreadCreate
-from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
 from lms_desktop.wire import Record
 
 REPEAT_WINDOW_MS: Final = HOUR
@@ -99,28 +101,28 @@ async def list_non_submitters(session: Session, *, course: int, assignment: int)
     statuses = await session.query(
         list_assignment_statuses, assignment, session.person.number, accommodations
     )
+    now = await session.now_ms()
     addressees = []
-    for row in statuses:
+    for row in await open_grades(session, statuses, unsubmitted_only=True):
         if row.submission is None and row.student in students:
             has_signed_in = students[row.student].encryption is not None
-            note = _describe_excuse(row)
+            note = _describe_excuse(row.status_at(now))
             addressees.append(Addressee(row.student, row.name, row.username, has_signed_in, not note, note))
     return addressees
 
 
-def _describe_excuse(row: SubmissionStatusRow) -> str:
+def _describe_excuse(status: WorkStatus) -> str:
     """Return why a student without a submission needs no reminder, or an empty string."""
-    if not row.is_assigned:
-        return _("not assigned")
-    if row.exempt:
-        return _("exempt")
-    if not row.is_outstanding:
-        return _("not required")
-    if row.held is not None:
-        return _("work awaits your decision")
-    if row.grade is not None:
-        return _("already graded")
-    return ""
+    if status.is_outstanding:
+        return ""
+    match status.state:
+        case WorkState.NOT_ASSIGNED:
+            return _("not assigned")
+        case WorkState.EXEMPT:
+            return _("exempt")
+        case WorkState.HELD | WorkState.REJECTED:
+            return _("work awaits your decision")
+    return _("already graded") if status.is_required else _("not required")
 
 
 async def _load_students(session: Session, course: CourseRow) -> dict[int, MemberRow]:

@@ -19,7 +19,8 @@ from lms_desktop.client.paper.pile import (
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.placements import UNASSIGNED
-from lms_desktop.school.submissions.submission_status import ScriptState, list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions.work_status import ScriptState
 
 
 class PileIssueKind(IntEnum):

@@ -6,9 +6,8 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.gradebook.explanation import format_total
+from lms_desktop.client.gradebook.explanation import explain_items, format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.personal_data.archive import ArchiveEntry
 from lms_desktop.client.personal_data.context import StudentCourseExport
 from lms_desktop.client.personal_data.items import add_workspace_files
@@ -28,6 +27,7 @@ from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.limits import MAX_ANNOUNCEMENTS_PER_QUERY
 from lms_desktop.school.messages.threads import list_class_answers
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.school.tutor.tutor import ExchangeRow, list_author_exchanges
 from lms_desktop.text.markdown import IMAGE_URL, content_to_html
 
@@ -39,12 +39,9 @@ async def export_totals(export: StudentCourseExport) -> None:
         if line.unreadable:
             raise CannotDecryptError(_("Some grades cannot be opened. Ask an instructor to restore access."))
         entry = export.chapter.add_entry(_("Grades"))
-        for column, cell in zip(book.items, line.cells, strict=False):
-            points = cell.released.points
-            score = "" if points is None else f"{format_points(points)} / {format_points(column.points)}"
-            entry.add(
-                column.title, score, _("Late") if cell.late else "", _("Missing") if cell.missing else ""
-            )
+        for row, cell in zip(explain_items(book, line), line.cells, strict=False):
+            late = _("Late") if cell.status.delivery is WorkState.LATE else ""
+            entry.add(row.item.title, row.score, late, row.note)
         for term, total in zip(book.terms, line.terms, strict=True):
             entry.add(f"{term.name} {term.year}", format_total(book.scheme, total.percent))
         entry.add(_("Course total"), format_total(book.scheme, line.percent))

@@ -9,6 +9,12 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem, calculate_line
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.terms import period_results, term_columns
+from lms_desktop.client.report_cards.unresolved import (
+    UnresolvedWork,
+    list_unresolved,
+    load_disputed,
+    summarize_unresolved,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import CourseRow
@@ -23,12 +29,19 @@ class CourseFigures:
 
     Attributes:
         students: The figures of each current or former student whose grades can all be decrypted.
-        warnings: What the figures leave out.
+        notes: What the figures leave out for the whole class.
+        unresolved: The work that staff should settle first. Only `load_figures` fills it in.
     """
 
     course: CourseRow
     students: Mapping[int, TermFigures]
-    warnings: tuple[str, ...]
+    notes: tuple[str, ...]
+    unresolved: tuple[UnresolvedWork, ...] = ()
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """A summary of `unresolved`, followed by `notes`."""
+        return *summarize_unresolved(self.unresolved), *self.notes
 
 
 def term_end(term: SchoolTerm, zone: str) -> int:
@@ -90,7 +103,9 @@ async def load_attendance_counts(
 
 async def load_figures(session: Session, *, course: int, term: SchoolTerm) -> CourseFigures:
     """Calculate what issuing a course's term grades now would report."""
-    return await calculate_figures(session, await load_gradebook(session, course=course, former=True), term)
+    book = await load_gradebook(session, course=course, former=True)
+    unresolved = list_unresolved(book, term, await session.now_ms(), await load_disputed(session, course))
+    return replace(await calculate_figures(session, book, term), unresolved=unresolved)
 
 
 async def calculate_figures(session: Session, book: Gradebook, term: SchoolTerm) -> CourseFigures:
@@ -110,23 +125,11 @@ async def calculate_figures(session: Session, book: Gradebook, term: SchoolTerm)
         for student, result in period_results(book, term.id).items()
         if not (result.unreadable or year[student].unreadable)
     }
-    return CourseFigures(book.course, students, tuple(filter(None, (*_warn(book, term), disputes))))
+    return CourseFigures(
+        book.course, students, tuple(filter(None, (_describe_items_without_term(book), disputes)))
+    )
 
 
-def _warn(book: Gradebook, term: SchoolTerm) -> list[str]:
-    columns = term_columns(book, term) if term in book.terms else ()
-    cells = [line.cells[number] for line in book.lines if not line.former for number in columns]
-    warnings = []
-    if n := sum(cell.is_draft for cell in cells):
-        text = ngettext(
-            "{n} grade is not released, so it does not count.",
-            "{n} grades are not released, so they do not count.",
-            n,
-        )
-        warnings.append(text.format(n=n))
-    if n := sum(cell.needs_grading for cell in cells):
-        text = ngettext("{n} submission is not graded yet.", "{n} submissions are not graded yet.", n)
-        warnings.append(text.format(n=n))
-    if titles := [item.title for item in book.items_without_term]:
-        warnings.append(_("These items are in no term: {titles}.").format(titles=summarize_names(titles)))
-    return warnings
+def _describe_items_without_term(book: Gradebook) -> str:
+    titles = [item.title for item in book.items_without_term]
+    return _("These items are in no term: {titles}.").format(titles=summarize_names(titles)) if titles else ""

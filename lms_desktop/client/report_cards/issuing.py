@@ -21,6 +21,7 @@ from lms_desktop.client.report_cards.drafts import (
 )
 from lms_desktop.client.report_cards.figures import calculate_figures, load_figures, term_end
 from lms_desktop.client.report_cards.tutor_groups import describe_tutor_group, load_tutees
+from lms_desktop.client.report_cards.unresolved import UnresolvedWork
 from lms_desktop.client.report_cards.wording import describe_change, format_attendance, format_reported
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
@@ -58,6 +59,7 @@ class TermLine:
         issued: The report that the tutor group has.
         replaced: A colleague's report that `issued` replaced unseen.
         queued: The ID and content of a report that waits in the outbox.
+        unresolved: The student's work that staff should settle first.
     """
 
     tutee: TuteeRow
@@ -66,6 +68,7 @@ class TermLine:
     issued: LoadedRecord[TermReport] | None
     replaced: LoadedRecord[TermReport] | None
     queued: tuple[int, TermReport] | None
+    unresolved: tuple[UnresolvedWork, ...]
 
     @property
     def student(self) -> int:
@@ -92,7 +95,8 @@ class TermSheet:
 
     Attributes:
         recipients: Describes each tutor group of its students, by course ID.
-        warnings: What the figures leave out.
+        warnings: A summary of everything that the figures leave out.
+        notes: Those of the warnings that concern the whole class.
     """
 
     course: CourseRow
@@ -101,6 +105,7 @@ class TermSheet:
     drafts: DraftStore
     recipients: Mapping[int, str]
     warnings: tuple[str, ...]
+    notes: tuple[str, ...]
 
     def text(self, line: TermLine) -> ReportText:
         """Return the override and comment that issuing would send."""
@@ -121,6 +126,10 @@ class TermSheet:
             return _("They have no tutor group. Ask an administrator to choose one for their class.")
         if line.figures is None:
             return _("Some of this student's grades cannot be opened.")
+        for work in line.unresolved:
+            if work.blocks_issuing:
+                text = _("“{title}” has a grade, but would count as zero. {remedy}")
+                return text.format(title=work.item.title, remedy=work.remedy)
         if len(self.text(line).cleaned().comment) > MAX_COMMENT_LENGTH:
             return too_long_error().message
         return ""
@@ -235,12 +244,17 @@ async def load_term_sheet(
         current = figures.students.get(row.student)
         has_total = current is not None and current.term.percent is not None
         is_expected = row.student in expected
-        if row.is_enrolled or is_expected or has_total or own or drafts.text(row.student):
+        unresolved = tuple(work for work in figures.unresolved if work.student == row.student)
+        if row.is_enrolled or is_expected or has_total or own or unresolved or drafts.text(row.student):
             issued = own[-1] if own else None
-            lines.append(TermLine(row, is_expected, current, issued, find_replaced(own), queued[row.student]))
+            lines.append(
+                TermLine(
+                    row, is_expected, current, issued, find_replaced(own), queued[row.student], unresolved
+                )
+            )
     groups = {line.tutee.tutor_group for line in lines} - {0}
     recipients = {group: await describe_tutor_group(session, group) for group in sorted(groups)}
-    return TermSheet(figures.course, term, tuple(lines), drafts, recipients, figures.warnings)
+    return TermSheet(figures.course, term, tuple(lines), drafts, recipients, figures.warnings, figures.notes)
 
 
 async def count_outdated(session: Session, book: Gradebook) -> dict[SchoolTerm, int]:

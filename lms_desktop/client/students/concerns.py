@@ -1,4 +1,4 @@
-"""Decides whether overdue work, absences or a falling total make a student a concern in one course.
+"""Decides whether overdue work, absences or a falling or failing total make a student a concern.
 
 The rules are stated for teachers in `docs/guides/running-a-class.md`. Percentages are integer hundredths.
 """
@@ -35,6 +35,8 @@ A total of fewer results varies too much to compare with.
 """
 FALL_PER_WEIGHT: Final = 500
 """A fall of the total by this many hundredths of a per cent ranks like one overdue assignment or absence."""
+FAILING_WEIGHT: Final = 3
+"""A total below the pass mark ranks like this many overdue assignments or absences."""
 _LEFT_OUT: Final = GradebookCell(GradeMark(exempt=True), GradeMark(exempt=True))
 
 
@@ -58,12 +60,14 @@ class Concerns:
 
     Attributes:
         absent: Unexcused absences from `lessons` recent lessons, or 0 if they are below `MIN_ABSENCES`.
+        failing: The total, if it is below the course's pass mark.
     """
 
     overdue: int = 0
     absent: int = 0
     lessons: int = 0
     fall: FallingTotal | None = None
+    failing: int | None = None
 
     def __bool__(self) -> bool:
         return self.weight > 0
@@ -72,11 +76,14 @@ class Concerns:
     def weight(self) -> int:
         """The severity by which students are ranked. Each overdue assignment and each absence adds 1."""
         fall = (self.fall.earlier - self.fall.current) // FALL_PER_WEIGHT if self.fall else 0
-        return self.overdue + self.absent + fall
+        failing = 0 if self.failing is None else FAILING_WEIGHT
+        return self.overdue + self.absent + fall + failing
 
     def describe(self) -> str:
         """Return the reasons as short phrases in the user's language."""
         reasons = []
+        if self.failing is not None:
+            reasons.append(_("failing with {total}").format(total=format_percent(self.failing)))
         if self.overdue:
             reasons.append(ngettext("{n} overdue", "{n} overdue", self.overdue).format(n=self.overdue))
         if self.absent:
@@ -103,7 +110,7 @@ def list_missing_work(book: Gradebook, line: GradebookLine) -> list[MissingWork]
     missing = [
         MissingWork(item.assignment, _due(item, cell))
         for item, cell in zip(book.items, line.cells, strict=False)
-        if cell.missing and item.assignment and item.expects_work and not _is_with_staff(cell)
+        if cell.status.is_missing and item.assignment and not item.archived
     ]
     return sorted(missing, key=lambda work: work.due, reverse=True)
 
@@ -116,16 +123,13 @@ def find_concerns(
         return Concerns()
     overdue = sum(work.due >= now - WINDOW_MS for work in list_missing_work(book, line))
     fall = _find_fall(book, line, now)
+    failing = line.percent if book.scheme.is_failing(line.percent) else None
     first_day = first_recent_day(now, zone)
     marks = [mark for key, mark in attendance.recent if key.day >= first_day] if attendance else []
     absent = marks.count(Mark.ABSENT)
     if absent < MIN_ABSENCES:
-        return Concerns(overdue, fall=fall)
-    return Concerns(overdue, absent, len(marks), fall)
-
-
-def _is_with_staff(cell: GradebookCell) -> bool:
-    return cell.record is not None or cell.is_held
+        return Concerns(overdue, fall=fall, failing=failing)
+    return Concerns(overdue, absent, len(marks), fall, failing)
 
 
 def _due(item: GradeItem, cell: GradebookCell) -> int:
@@ -142,9 +146,9 @@ def _find_fall(book: Gradebook, line: GradebookLine, now: int) -> FallingTotal |
         cell = line.cells[column]
         if part.treatment not in (Treatment.COUNTED, Treatment.DROPPED):
             continue
-        if cell.released.points is not None:
+        if cell.status.is_counted:
             results.append((cell.released_at or 0, column))
-        elif _is_with_staff(cell):
+        elif cell.status.is_provisional:
             provisional.add(column)
         else:
             results.append((_due(book.columns[column], cell), column))

@@ -2,13 +2,14 @@
 
 from dataclasses import dataclass
 
-from lms_desktop.client.formatting import format_deadline, format_unsubmitted
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import format_interval
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.work_status import WorkStatus
 
 
 def explain_no_work(kind: WorkKind) -> str:
@@ -49,7 +50,8 @@ class StudentDeadline:
     @property
     def is_overdue(self) -> bool:
         """Whether a submission made now would be late."""
-        return self.status.expects_work and deadlines.has_passed(self.status.due, self.now)
+        can_be_late = self.status.expects_work and not self.status.is_practice
+        return can_be_late and deadlines.has_passed(self.status.due, self.now)
 
     @property
     def can_unsubmit(self) -> bool:
@@ -69,32 +71,9 @@ class StudentDeadline:
         return format_deadline(self.status.due, self.zone)
 
     @property
-    def summary(self) -> str:
-        """A short status, such as "submitted" or the time remaining."""
-        if self.status.exempt:
-            return _("for selected students") if self.status.selected_only else _("exempt")
-        if self.status.needs_resubmission:
-            return _("returned")
-        if self.status.is_graded:
-            return _("graded")
-        if self.status.submission is not None:
-            return _("posted") if self.status.kind.has_posts else _("submitted")
-        if self.status.held is not None:
-            return _("waiting to be accepted")
-        return self._unsubmitted_summary()
-
-    def _unsubmitted_summary(self) -> str:
-        if not self.status.expects_work:
-            return _(self.status.kind.wording.no_work_phrase)
-        if self.status.is_waived:
-            return _("not required")
-        if self.is_upcoming:
-            return _("not open yet")
-        if not self.accepts_submissions:
-            return _("closed")
-        if self.status.is_practice or self.status.is_voluntary:
-            return _("optional")
-        return format_unsubmitted(self.status.due, self.zone, self.now, self.status.kind)
+    def work(self) -> WorkStatus:
+        """Where the student stands now."""
+        return self.status.status_at(self.now)
 
     def late_policy_text(self) -> str:
         """Explain whether a submission made now would be on time, late or rejected."""
@@ -113,7 +92,7 @@ class StudentDeadline:
     def _dates_text(self) -> str:
         if self.is_upcoming:
             return self.opening_text()
-        if self.status.is_waived and self.accepts_submissions:
+        if self.work.facts.dates.is_waived and self.accepts_submissions:
             return _("This was due before you joined the course. It is optional, with no late deduction.")
         if not self.accepts_submissions:
             return _("This assignment is closed. Ask your instructor for an extension.")

@@ -8,6 +8,7 @@ from lms_desktop.client.formatting import (
     format_size,
     now_ms,
 )
+from lms_desktop.client.submissions.status_labels import countdown_badge
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
 )
@@ -68,14 +69,8 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
 def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     """Return the (text, colour tone) of an assignment's status."""
     deadline = details.deadline
-    if deadline.status.needs_resubmission or (deadline.status.held and not details.current_version):
-        tone = "warning"
-    elif deadline.status.submission or details.grade or deadline.status.exempt:
-        tone = "success"
-    else:
-        is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)
-        tone = "danger" if is_missing else "accent"
-    return deadline.summary.capitalize(), tone
+    text, tone = countdown_badge(deadline.status, deadline.now, deadline.zone)
+    return text, tone or "accent"
 
 
 def resubmission_notice(details: AssignmentDetails) -> tuple[str, str]:
@@ -115,7 +110,7 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
     deadline = details.deadline
     current = details.current_version
     if deadline.status.kind.has_posts:
-        is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)
+        is_missing = deadline.accepts_submissions and deadline.work.is_missing
         return _(
             "The due date has passed. Your first post will be marked late."
         ) if is_missing else "", "warning"
@@ -125,7 +120,7 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
         or (current and not deadline.accepts_submissions)
     ):
         return "", "accent"
-    is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None
+    is_missing = deadline.accepts_submissions and deadline.work.is_missing
     return deadline.late_policy_text(), "warning" if is_missing else "accent"
 
 

@@ -11,11 +11,13 @@ from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, UnpublishedError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.scores import count_own_grades
+from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
@@ -125,7 +127,7 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         )
     committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
     statuses, versions, pending, grade = await asyncio.gather(
-        excuse_granted_time(session, statuses),
+        open_grades(session, await excuse_granted_time(session, statuses)),
         excuse_granted_time(session, versions),
         _pending_submissions(session, assignment, committed_ids),
         load_released_grade(session, statuses[0]),
@@ -202,7 +204,8 @@ async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) ->
 
     Without a quorum no command is sent and the notification stays, so that the outbox is kept for real work.
     """
-    is_announced = status.is_outstanding or status.is_practice or not (status.expects_work or status.exempt)
+    work = status.status_at(now_ms())
+    is_announced = work.is_to_do or not (work.is_done or status.exempt)
     if status.is_inactive or not is_announced:
         return
     if status.assignment not in await load_unseen_assignments(session, [status]):

@@ -18,6 +18,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.due_dates import explain_no_work
 from lms_desktop.client.submissions.receipts import load_receipt
+from lms_desktop.client.submissions.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     get_outbox_assignment,
@@ -36,10 +37,10 @@ from lms_desktop.school.deadlines import (
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.submission_status import (
     list_graded_assignments,
-    list_outstanding_assignments,
     list_student_statuses,
 )
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 
 MAX_LISTED_ASSIGNMENTS = 5
@@ -208,7 +209,7 @@ async def _answer_for_course(
             empty_text = _("You have no grades in this course yet.")
             statuses = await session.query(list_graded_assignments, student, overrides)
         else:
-            statuses = await session.query(list_outstanding_assignments, student, now, overrides)
+            statuses = await load_to_do(session, now, overrides)
             statuses = sorted(statuses, key=lambda status: has_passed(status.due, now))  # upcoming first
         assignments = [status.assignment for status in statuses if status.course == course]
     lines = []
@@ -258,13 +259,30 @@ def _describe_due_date(state: _AssignmentState) -> list[str]:
     if details.deadline.status.reason is DeadlineSource.EXTENSION:
         others = state.format_time(state.row.content.due)
         lines.append(_("You have an extension. The regular due date is {date} at {time}.").format(**others))
-    if state.is_exempt:
-        lines.append(details.deadline.late_policy_text())
-    elif details.deadline.status.submission is not None:
+    if excuse := _explain_not_owed(details):
+        lines.append(excuse)
+    elif details.deadline.work.is_received:
         lines.append(_("You have submitted it."))
-    elif details.deadline.is_overdue:
+    elif details.deadline.work.is_missing:
         lines.append(_describe_late_policy(state)[0])
     return lines
+
+
+def _explain_not_owed(details: AssignmentDetails) -> str:
+    """Say why the work is not missing although nothing is submitted, or return an empty string."""
+    deadline = details.deadline
+    match deadline.work.delivery:
+        case WorkState.EXEMPT | WorkState.NOT_ASSIGNED:
+            return deadline.late_policy_text()
+        case WorkState.HELD | WorkState.REJECTED:
+            return deadline.held_text()
+        case WorkState.PRACTICE | WorkState.NOT_REQUIRED:
+            return _("It is optional, so it will not be marked missing.")
+        case WorkState.GRADED if deadline.work.is_to_do:
+            return _("It was graded 0, but you can still submit it.")
+        case WorkState.GRADED | WorkState.FEEDBACK | WorkState.UNREADABLE:
+            return _("It has been graded, so it is not missing.")
+    return ""
 
 
 def _describe_late_policy(state: _AssignmentState, *, has_deduction: bool = False) -> list[str]:
@@ -337,16 +355,16 @@ def _describe_requirements(row: AssignmentRow) -> list[str]:
 
 def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails) -> list[str]:
     """Explain why the student has no current submission, or whether they have posted in a discussion."""
-    if state.row.content.kind.has_posts and not state.is_exempt:
+    if details.pending:
+        return [_("Your submission is saved on this computer and will sync automatically.")]
+    if excuse := _explain_not_owed(details):
+        return [excuse]
+    if state.row.content.kind.has_posts:
         if (posted := details.deadline.status.submitted) is None:
             return [_("You have not posted yet.")]
         return [_("You first posted on {date} at {time}.").format(**state.format_time(posted))]
-    if details.pending:
-        return [_("Your submission is saved on this computer and will sync automatically.")]
-    if state.is_exempt or not state.row.content.expects_work:
+    if not state.row.content.expects_work:
         return [details.deadline.late_policy_text()]
-    if held := details.deadline.held_text():
-        return [held]
     if details.versions:
         return [_("You unsubmitted your work, so nothing is submitted now.")]
     return [_("You have not submitted it yet.")]
@@ -357,7 +375,7 @@ async def _describe_missing(
 ) -> list[str]:
     required = state.row.content.required_files
     submission = details.current_version
-    if submission is None and (details.pending or state.is_exempt):
+    if submission is None and (details.pending or not details.deadline.work.is_outstanding):
         return _describe_no_submission(state, details)
     if submission is None:
         return [

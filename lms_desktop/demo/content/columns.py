@@ -24,7 +24,8 @@ _CATEGORIES: Final = (
 TESTS: Final = 1
 IN_CLASS: Final = 2
 _HALF_POINT: Final = 50
-_SCALE: Final = parse_scale(SCALE_PRESETS["A to F"])
+_PRESET: Final = SCALE_PRESETS["A to F"]
+_SCALE: Final = parse_scale(_PRESET.text)
 
 
 async def save_weighted_scheme(classroom: Classroom) -> None:
@@ -35,6 +36,7 @@ async def save_weighted_scheme(classroom: Classroom) -> None:
         weighted=True,
         late=LatePolicy(1000, 5000).counting_like(default.late),
         scale=_SCALE,
+        pass_mark=_PRESET.pass_mark,
     )
     await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)
 
@@ -42,7 +44,7 @@ async def save_weighted_scheme(classroom: Classroom) -> None:
 async def save_plain_scheme(classroom: Classroom) -> None:
     """Save the default grading scheme with the demo's grade scale added."""
     default = await load_default_scheme(classroom.instructor, classroom.course)
-    scheme = replace(default, scale=_SCALE)
+    scheme = replace(default, scale=_SCALE, pass_mark=_PRESET.pass_mark)
     await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)
 
 

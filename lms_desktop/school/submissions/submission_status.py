@@ -7,7 +7,6 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 
 import json
 from dataclasses import dataclass
-from enum import IntEnum
 from typing import Annotated, Any
 
 from lms_desktop.assessment.scaling import PointScale
@@ -33,6 +32,14 @@ from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql,
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
+from lms_desktop.school.submissions.work_status import (
+    GradeResult,
+    ScriptState,
+    WorkDates,
+    WorkFacts,
+    WorkStatus,
+    work_status,
+)
 from lms_desktop.wire import Since
 
 register_tables("""
@@ -79,15 +86,6 @@ def set_current_record(
         f"ON CONFLICT DO UPDATE SET {column} = excluded.{column}",
         (student, assignment, record_id),
     )
-
-
-class ScriptState(IntEnum):
-    """Whether a student's paper test is not scanned yet, awaits grading or is graded, or they were absent."""
-
-    NO_SCRIPT = 0
-    ABSENT = 1
-    TO_GRADE = 2
-    GRADED = 3
 
 
 class SubmissionStatusRow(Row):
@@ -174,11 +172,6 @@ class SubmissionStatusRow(Row):
         return self.kind.has_posts and self.grading is GradingType.UNGRADED
 
     @property
-    def is_voluntary(self) -> bool:
-        """Whether the assignment is an ungraded discussion without a due date, and so not on to-do lists."""
-        return self.is_ungraded_topic and self.due == deadlines.NO_DUE_DATE
-
-    @property
     def is_assigned(self) -> bool:
         """False if the work is known to be for other students only."""
         return not (self.selected_only and self.exempt) or self.is_selection_unreadable
@@ -196,11 +189,6 @@ class SubmissionStatusRow(Row):
     def enforced_due(self) -> int:
         """`due`, or `NO_DUE_DATE` if no work is expected or the student was not enrolled at that time."""
         return deadlines.enforced_due(self.due, self.absences) if self.expects_work else deadlines.NO_DUE_DATE
-
-    @property
-    def is_waived(self) -> bool:
-        """Whether the work is optional, because it was due while the student was not enrolled."""
-        return deadlines.enforced_due(self.due, self.absences) != self.due
 
     @property
     def deadline(self) -> deadlines.Deadline:
@@ -221,28 +209,33 @@ class SubmissionStatusRow(Row):
         """Whether the current submission was accepted after the due date."""
         return self.timing not in (None, deadlines.Timing.ON_TIME)
 
-    @property
-    def is_outstanding(self) -> bool:
-        """Whether the student still has to submit, whether or not the due date has passed."""
-        is_optional = self.exempt or self.is_waived or self.is_practice
-        return self.expects_work and self.submission is None and not is_optional
+    def facts(self, now: int) -> WorkFacts:
+        """Return what the status depends on at `now` (Unix ms). Subclasses add what the grades contain."""
+        kind = self.kind
+        return WorkFacts(
+            dates=WorkDates.at(now, self.availability, self.absences),
+            expects_work=kind.expects_work,
+            has_posts=kind.has_posts,
+            takes_points=self.grading is not GradingType.UNGRADED,
+            is_practice=self.is_practice,
+            is_inactive=self.is_inactive,
+            is_assigned=self.is_assigned,
+            is_exempt=self.exempt,
+            is_submitted=self.submission is not None,
+            is_late=self.is_late,
+            needs_grading=self.needs_grading,
+            is_returned=self.needs_resubmission,
+            is_held=self.held is not None,
+            is_held_rejected=self.is_held_rejected,
+            script=self.script_state,
+            has_script_change=self.has_script_change,
+            released=GradeResult.NONE if self.released is None else GradeResult.UNOPENED,
+            draft=GradeResult.UNOPENED if self.has_draft_grade else GradeResult.NONE,
+        )
 
-    def is_missing(self, now: int) -> bool:
-        """Return whether the student has to submit, and the due date has passed at `now` (Unix ms)."""
-        return self.is_outstanding and deadlines.has_passed(self.due, now)
-
-    def is_to_do(self, now: int) -> bool:
-        """Return whether the assignment is on the student's to-do list at `now` (Unix ms).
-
-        An assignment with nothing to submit is listed until it is due or graded. Without a due date it is not
-        listed, because the student could never clear it.
-        """
-        if self.is_inactive or self.is_voluntary or self.availability.has_closed(now):
-            return False
-        if self.expects_work:
-            return self.is_outstanding or self.needs_resubmission
-        is_ahead = self.due != deadlines.NO_DUE_DATE and not deadlines.has_passed(self.due, now)
-        return is_ahead and self.submission is None and self.released is None and not self.exempt
+    def status_at(self, now: int) -> WorkStatus:
+        """Return where the student stands at `now` (Unix ms)."""
+        return work_status(self.facts(now))
 
     @property
     def needs_grading(self) -> bool:
@@ -251,11 +244,6 @@ class SubmissionStatusRow(Row):
             return not self.exempt
         is_ungraded = self.submission is not None and self.graded_submission != self.submission
         return is_ungraded and not (self.exempt or self.is_ungraded_topic)
-
-    @property
-    def is_graded(self) -> bool:
-        """Whether a grade has been released, and no newer submission awaits one."""
-        return self.released is not None and not self.needs_grading
 
     @property
     def has_draft_grade(self) -> bool:
@@ -512,11 +500,14 @@ _TAUGHT = f"""
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Return a student's to-do list, by due date. See `SubmissionStatusRow.is_to_do`."""
-    statuses = [
-        status for status in list_student_statuses(db, student, accommodations) if status.is_to_do(now)
-    ]
-    return sorted(statuses, key=lambda status: status.due)
+    """Return the candidates for a student's To do list, by due date.
+
+    They include work that was graded without a submission, because only the student can tell whether that
+    grade is a zero. Screens therefore call the client's `load_to_do`.
+    """
+    where = "e.student = ? AND e.active AND (t.submission IS NULL OR u.resubmit = t.submission)"
+    rows = _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
+    return sorted((row for row in rows if row.status_at(now).is_to_do), key=lambda row: row.due)
 
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
@@ -524,9 +515,8 @@ def list_graded_assignments(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
     """Return a student's assignments that have a released grade, most recently released first."""
-    statuses = [
-        status for status in list_student_statuses(db, student, accommodations) if status.released is not None
-    ]
+    where = "e.student = ? AND t.released IS NOT NULL"
+    statuses = _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
     return sorted(statuses, key=lambda status: status.released_at or 0, reverse=True)
 
 
@@ -555,7 +545,7 @@ def list_missing_submissions(
         statuses = [status for status in statuses if status.assignment != truncated_assignment] or statuses[
             :MAX_MISSING_ROWS
         ]
-    overdue = [status for status in statuses if status.is_missing(now)]
+    overdue = [status for status in statuses if status.status_at(now).is_missing]
     return sorted(overdue, key=lambda status: status.due)
 
 

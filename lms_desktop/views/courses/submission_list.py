@@ -22,6 +22,7 @@ from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.students.taught import list_taught_students
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
@@ -30,7 +31,8 @@ from lms_desktop.school.courses.work_kinds import FILES, WorkKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submissions.submission_status import ScriptState, SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.courses.form_dialog import FormDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
@@ -322,48 +324,27 @@ class ExemptionDialog(_OverrideDialog):
         self.report_result(batch, text.format(n=count))
 
 
-STATE_BADGES = {
-    submission_list_api.SubmissionState.NOT_SUBMITTED: (N_("Not submitted"), "accent"),
-    submission_list_api.SubmissionState.OVERDUE: (N_("Missing"), "danger"),
-    submission_list_api.SubmissionState.ON_TIME: (N_("Submitted"), "success"),
-    submission_list_api.SubmissionState.LATE: (N_("Late"), "warning"),
-    submission_list_api.SubmissionState.EXEMPT: (N_("Exempt"), ""),
-    submission_list_api.SubmissionState.NOT_ASSIGNED: (N_("Not assigned"), ""),
-    submission_list_api.SubmissionState.NOTHING_TO_SUBMIT: (N_("Nothing to submit"), ""),
-    submission_list_api.SubmissionState.NO_SCRIPT: (N_("No script"), ""),
-    submission_list_api.SubmissionState.ABSENT: (N_("Absent"), "warning"),
-    submission_list_api.SubmissionState.TO_GRADE: (N_("To grade"), "accent"),
-    submission_list_api.SubmissionState.SCRIPT_CHANGED: (N_("Script changed"), "warning"),
-    submission_list_api.SubmissionState.DRAFT_GRADE: (N_("Draft grade"), "warning"),
-    submission_list_api.SubmissionState.GRADED: (N_("Graded"), "success"),
-}
-TOPIC_STATE_BADGES = STATE_BADGES | {
-    submission_list_api.SubmissionState.NOT_SUBMITTED: (N_("Not posted"), "accent"),
-    submission_list_api.SubmissionState.ON_TIME: (N_("Posted"), "success"),
-}
-
 _SUBMISSION_FILTERS: dict[str, Callable[[SubmissionStatusRow], bool]] = {
-    N_("Not submitted"): lambda status: status.is_outstanding,
-    N_("Submitted"): lambda status: status.submission is not None,
+    N_("Not submitted"): lambda row: row.status_at(now_ms()).is_outstanding,
+    N_("Submitted"): lambda row: row.status_at(now_ms()).is_received,
 }
 _PAPER_FILTERS: dict[str, Callable[[SubmissionStatusRow], bool]] = {
-    N_("No script"): lambda status: status.script_state is ScriptState.NO_SCRIPT and not status.exempt,
-    N_("Absent"): lambda status: status.script_state is ScriptState.ABSENT,
+    N_("No script"): lambda row: row.status_at(now_ms()).delivery is WorkState.NO_SCRIPT,
+    N_("Absent"): lambda row: row.status_at(now_ms()).delivery is WorkState.ABSENT,
     N_("To grade"): lambda status: status.needs_grading,
 }
 
 
 def _is_undecided_absence(status: SubmissionStatusRow) -> bool:
-    is_decided = status.grade is not None or status.exempt or not status.points
-    return status.script_state is ScriptState.ABSENT and not is_decided
+    return status.points > 0 and status.status_at(now_ms()).state is WorkState.ABSENT
 
 
 def _summarise_scripts(statuses: Sequence[SubmissionStatusRow]) -> str:
-    states = Counter(status.script_state for status in statuses if not status.exempt)
+    states = Counter(row.status_at(now_ms()).delivery for row in statuses)
     return _("Scanned: {scanned}. Absent: {absent}. No script: {none}.").format(
-        scanned=states[ScriptState.TO_GRADE] + states[ScriptState.GRADED],
-        absent=states[ScriptState.ABSENT],
-        none=states[ScriptState.NO_SCRIPT],
+        scanned=states[WorkState.SCANNED],
+        absent=states[WorkState.ABSENT],
+        none=states[WorkState.NO_SCRIPT],
     )
 
 
@@ -478,7 +459,7 @@ class SubmissionListPage(StudentListPage):
             Column(_("Username"), lambda status: status.username, 130, muted=True),
             Column(
                 _("Status"),
-                lambda status: _(self._get_badge(status)[0]),
+                lambda status: self._get_badge(status)[0],
                 130,
                 tone=lambda status: self._get_badge(status)[1],
             ),
@@ -546,11 +527,6 @@ class SubmissionListPage(StudentListPage):
         self._zero.setVisible(self.kind.has_scripts and is_active and has_points)
         self._show_submission_list(submission_list)
 
-    def on_changes(self, changes: ChangeSet) -> None:
-        """Ignore changes to grades and scanned scripts, unless the assignment is done on paper."""
-        if relevant := changes if self.kind.has_scripts else changes.select(~Changes.GRADES):
-            super().on_changes(relevant)
-
     async def apply_changes(self, changes: ChangeSet) -> None:
         """After submissions, reload only their students."""
         if self.submission_list is None or not changes.is_student_activity:
@@ -567,15 +543,16 @@ class SubmissionListPage(StudentListPage):
         content = submission_list.row.content
         statuses = submission_list.statuses
         self.refresh_after(time for status in statuses for time in status.availability.transitions)
+        outstanding = sum(row.status_at(submission_list.now_ms).is_outstanding for row in statuses)
         summary = _("{missing} of {students} not submitted.").format(
-            missing=sum(status.is_outstanding for status in statuses),
+            missing=outstanding,
             students=sum(status.is_assigned for status in statuses),
         )
         if content.kind.has_scripts:
             summary = _summarise_scripts(statuses)
         elif not content.expects_work:
             summary = _("There is nothing to submit for this assignment.")
-        elif statuses and not any(status.is_outstanding for status in statuses):
+        elif statuses and not outstanding:
             summary = _("No submissions are outstanding.")
         if submission_list.row.availability.has_closed(submission_list.now_ms):
             summary += " " + _("The assignment is closed.")
@@ -583,8 +560,7 @@ class SubmissionListPage(StudentListPage):
 
     def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
         assert self.submission_list is not None
-        badges = TOPIC_STATE_BADGES if status.kind.has_posts else STATE_BADGES
-        return badges[self.submission_list.state(status)]
+        return state_badge(self.submission_list.state(status), status.kind)
 
     def _format_note(self, status: SubmissionStatusRow) -> str:
         assert self.submission_list is not None
@@ -611,7 +587,10 @@ class SubmissionListPage(StudentListPage):
         if not rows:
             raise InvalidInputError(_("Select absent students who have no grade first."))
         for row in rows:
-            await save_grade_draft(self.session, assignment=row.assignment, row=row, points=0, feedback="")
+            feedback = row.saved_grade.feedback if row.saved_grade else ""
+            await save_grade_draft(
+                self.session, assignment=row.assignment, row=row, points=0, feedback=feedback
+            )
         text = ngettext("{n} draft grade saved", "{n} draft grades saved", len(rows))
         self.messages.success(text.format(n=len(rows)), hint=_("Students see grades when you release them."))
 

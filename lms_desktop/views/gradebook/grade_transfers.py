@@ -18,7 +18,7 @@ from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
-from lms_desktop.views.widgets.common import button, label, wrap_layout
+from lms_desktop.views.widgets.common import Banner, button, label, wrap_layout
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, check_box, confirm, form_field
 from lms_desktop.views.widgets.fields import DropDown
 
@@ -42,6 +42,7 @@ class OfferGradesDialog(Dialog):
         self._target.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self._target.addItem(_("Choose ..."), "")
         self._grades = CheckList("offer.grades", _("Grades"))
+        self._unsettled = Banner("", "warning")
         self._extra_time = check_box("offer.extra_time", _("Extra time"), checked=True)
         self.add(
             form_field(
@@ -55,8 +56,10 @@ class OfferGradesDialog(Dialog):
                 _("Late deductions are included. The originals stay in this course."),
             ),
             self._extra_time,
+            self._unsettled,
         )
         self._extra_time.hide()
+        self._unsettled.hide()
         self.on_submit = self._offer
         self.tasks.start(self._load(), busy=self.submit_button, on_error=self.show_error)
 
@@ -64,6 +67,8 @@ class OfferGradesDialog(Dialog):
         grades = await api.list_offerable(self._session, course=self._course, student=self._student)
         labels = {grade.item: f"{grade.title} · {api.format_offered(grade)}" for grade in grades}
         self._grades.set_choices(labels, labels)
+        unsettled = await api.describe_unsettled(self._session, course=self._course, student=self._student)
+        self._unsettled.set_message(unsettled, "warning")
         if self._session.supports(TransferOffer):
             percent = await api.load_extra_percent(self._session, course=self._course, student=self._student)
             self._extra_time.setText(_extra_time_text(percent))

@@ -22,14 +22,15 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
-from lms_desktop.client.gradebook.explanation import format_percent, format_script_state, format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_total
 from lms_desktop.client.gradebook.terms import term_columns, term_name
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.people.namesakes import distinct_names
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
-from lms_desktop.school.submissions.submission_status import ScriptState
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
@@ -45,6 +46,7 @@ TOTAL_WIDTH = 104
 CELL_MARGIN = 3
 LOADING = "…"
 MAX_UNDO = 200
+_BLANK_STATES = (WorkState.NOT_OPEN, WorkState.NOT_SUBMITTED, WorkState.CLOSED, WorkState.NOTHING_TO_SUBMIT)
 _STUDENT = attrgetter("student")
 _Role = Qt.ItemDataRole
 _EDIT_ROLE = _Role.EditRole
@@ -58,30 +60,26 @@ def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | No
         return _("Exempt"), tone or ""
     if mark.unreadable:
         return _("unreadable"), "danger"
-    if cell.needs_grading or cell.is_held:
+    if cell.needs_grading or cell.status.held:
         tone = "accent"
     if mark.points is None:
-        return _appearance_without_points(cell, tone)
+        return _appearance_without_points(item, cell, tone)
     text = _points_text(item, mark.points, mark.days_late)
-    if _is_script_changed(cell):
+    if cell.status.state is WorkState.SCRIPT_CHANGED:
         text = _("{points} (changed)").format(points=text)
     return text, "danger" if mark.points > item.points else tone
 
 
-def _is_script_changed(cell: GradebookCell) -> bool:
-    return cell.needs_grading and cell.script_state not in (None, ScriptState.TO_GRADE)
-
-
-def _appearance_without_points(cell: GradebookCell, tone: str | None) -> tuple[str, str | None]:
-    if cell.is_held:
-        return _("rejected") if cell.is_held_rejected else _("after closing"), tone
-    if _is_script_changed(cell):
-        return _("changed"), tone
-    if cell.script_state is not None:
-        return format_script_state(cell.script_state), tone
-    if cell.submitted:
-        return _("files missing") if cell.missing_files else _("submitted"), tone
-    return (_("missing"), "danger") if cell.missing else ("–", tone)
+def _appearance_without_points(
+    item: GradeItem, cell: GradebookCell, tone: str | None
+) -> tuple[str, str | None]:
+    state = cell.status.held or cell.status.state
+    if state in _BLANK_STATES or item.assignment is None:
+        return "–", tone
+    if cell.missing_files and not cell.status.held:
+        return _("files missing"), tone
+    text, state_tone = state_badge(state, item.kind)
+    return text.lower(), state_tone if cell.status.is_missing else tone
 
 
 def _points_text(item: GradeItem, points: int, days_late: int) -> str:
@@ -90,16 +88,16 @@ def _points_text(item: GradeItem, points: int, days_late: int) -> str:
 
 
 def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
-    notes = [_("Late.")] if cell.late else []
+    notes = [_("Late.")] if cell.status.delivery is WorkState.LATE else []
     if cell.is_draft:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
     if cell.script_state is not None:
         notes.append(_script_note(cell))
     elif cell.needs_grading and cell.latest.points is not None:
         notes.append(_("Work has arrived since this grade. Open it to choose which version counts."))
-    if cell.is_held_rejected:
+    if cell.status.held is WorkState.REJECTED:
         notes.append(_("Work was rejected. Press Enter to view, accept or dismiss it."))
-    elif cell.is_held:
+    elif cell.status.held:
         notes.append(_("Work arrived after closing. Press Enter to view or accept it."))
     if cell.has_conflict:
         notes.append(_("Two graders edited this grade. Check it before you release."))
@@ -111,11 +109,11 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
 
 
 def _script_note(cell: GradebookCell) -> str:
-    if _is_script_changed(cell):
+    if cell.status.state is WorkState.SCRIPT_CHANGED:
         return _("The script has changed since it was graded. Press Enter to check it.")
-    if cell.script_state is not ScriptState.ABSENT:
+    if cell.status.delivery is not WorkState.ABSENT:
         return ""
-    if cell.latest.points is not None or cell.latest.exempt:
+    if cell.status.state is not WorkState.ABSENT:
         return _("Absent.")
     return _(
         "Absent. It does not count until you enter a grade, such as 0, or {exempt} to exempt them."

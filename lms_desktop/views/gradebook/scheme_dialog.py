@@ -18,6 +18,7 @@ from lms_desktop.assessment.grading_scheme import (
     MAX_LABEL_LENGTH,
     GradeCategory,
     GradeItemRule,
+    GradingScheme,
     LatePolicy,
 )
 from lms_desktop.client.errors import InvalidInputError
@@ -26,6 +27,7 @@ from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import WEEKDAYS, category_name, format_percent
 from lms_desktop.client.gradebook.settings import (
     SCALE_PRESETS,
+    ScalePreset,
     check_scheme,
     format_holidays,
     format_scale,
@@ -321,10 +323,13 @@ class SchemeDialog(Dialog):
             "scheme.late_limit", _("Maximum deduction (%)"), format_points(scheme.late.limit), 8
         )
         self._missing = _check_box("scheme.missing", _("Count missing work as &zero"), scheme.missing_as_zero)
-        self._scale = text_edit("scheme.scale", _("Grading scale"), format_scale(scheme.scale), 260)
+        self._scale = text_edit("scheme.scale", _("Grading scale"), format_scale(scheme.scale), 200)
+        pass_mark = "" if scheme.pass_mark is None else format_points(scheme.pass_mark)
+        self._pass_mark = line_edit("scheme.pass_mark", _("Pass mark (%)"), pass_mark, 8)
+        self._pass_mark.setEnabled(context.session.supports(GradingScheme(pass_mark=0)))
         presets = [
-            (str(number), "grades", _(name), partial(self._scale.setPlainText, _(text)))
-            for number, (name, text) in enumerate(SCALE_PRESETS.items())
+            (str(number), "grades", _(name), partial(self._use_preset, preset))
+            for number, (name, preset) in enumerate(SCALE_PRESETS.items())
         ]
         self._tabs = named(QTabWidget(), "scheme.tabs", _("Grading scheme"))
         named(self._tabs.tabBar(), "scheme.tab_bar", _("Grading scheme"))
@@ -357,6 +362,13 @@ class SchemeDialog(Dialog):
                 _("One grade per line with its lowest percentage, such as B+ 87. Optional."),
             ),
             hbox(menu_button("scheme.presets", _("&Presets"), presets), None),
+            form_field(
+                _("Pass mar&k (%)"),
+                self._pass_mark,
+                _("Students with a lower total appear under Needs attention. Optional.")
+                if self._pass_mark.isEnabled()
+                else _("Available once every computer in the school is updated."),
+            ),
         )
         self._terms = None
         if book.terms or scheme.weighted_by_term:
@@ -367,6 +379,11 @@ class SchemeDialog(Dialog):
         self.add(self._tabs, label(_("Students can see the scheme. Saving updates their totals."), "small"))
         self.on_submit = self._save
         FormAutosave(self, context, str(book.course.course))
+
+    def _use_preset(self, preset: ScalePreset) -> None:
+        self._scale.setPlainText(_(preset.text))
+        if self._pass_mark.isEnabled():
+            self._pass_mark.setText(format_points(preset.pass_mark))
 
     def _add_tab(self, title: str, *items: LayoutItem) -> None:
         self._tabs.addTab(ScrollPage(*items, None, gap=12, padding=10), title)
@@ -384,6 +401,7 @@ class SchemeDialog(Dialog):
             late=replace(late, per_day=per_day, limit=limit),
             missing_as_zero=self._missing.isChecked(),
             scale=parse_scale(self._scale.toPlainText()),
+            pass_mark=parse_percent(self._pass_mark.text()) if self._pass_mark.text().strip() else None,
         )
         if self._terms is not None:
             scheme = self._terms.apply_to(scheme)

@@ -25,7 +25,6 @@ from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade
 from lms_desktop.client.grading.grading_list import (
     GradingList,
     GradingRow,
-    awaits_marks,
     choose_version,
     load_grading_list,
     reload_grading_rows,
@@ -34,6 +33,7 @@ from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.work_kinds import WorkKind

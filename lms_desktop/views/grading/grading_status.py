@@ -3,85 +3,63 @@
 from __future__ import annotations
 
 from lms_desktop.assessment.rubrics import Criterion
-from lms_desktop.client.grading.grading_list import GradingRow, awaits_marks
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade
+from lms_desktop.client.submissions.status_labels import Badge, state_badge
+from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.grading.autosave import grade_content
-
-Badge = tuple[str, str]
-"""A label and its colour tone."""
 
 
 def grading_badge(student: GradingRow) -> Badge:
-    """Return what a student's work is waiting for, or else the state of their grade or submission."""
-    return _waiting_badge(student) or _grade_badge(student) or _submission_badge(student)
-
-
-def _waiting_badge(student: GradingRow) -> Badge | None:
+    """Return a student's status with the detail that a grader needs, such as the points."""
     if student.has_regrade_request:
         return _("Regrade request"), "accent"
-    if student.is_script_changed:
-        return _("Script changed"), "warning"
-    if student.held is not None:
-        return _("Rejected") if student.is_held_rejected else _("After closing"), "warning"
+    status = student.status_at(now_ms())
+    state = status.held or status.state
+    match state:
+        case WorkState.DRAFT | WorkState.GRADED | WorkState.FEEDBACK:
+            return _grade_badge(student, state)
+        case WorkState.SUBMITTED | WorkState.LATE if not student.is_ungraded_topic:
+            return _submission_badge(student, state)
+        case WorkState.SCANNED | WorkState.NO_SCRIPT | WorkState.ABSENT if student.script.unconfirmed_pages:
+            return _("Not confirmed"), "warning"
+        case WorkState.SCANNED | WorkState.UNDER_REVIEW:
+            return _("To grade"), "accent"
+        case WorkState.NOTHING_TO_SUBMIT:
+            return _("Not graded"), ""
+        case WorkState.NOT_SUBMITTED if student.has_submitted:
+            return _("Unsubmitted"), "warning"
+    return state_badge(state, student.kind)
+
+
+def _grade_badge(student: GradingRow, state: WorkState) -> Badge:
+    grade = grade_content(student)
+    points = format_grade(grade.points, student.grading)
+    if student.released is not None:
+        if state is WorkState.DRAFT or grade.is_blank:
+            return _("{points}, changed").format(points=points), "warning"
+        return points, "success"
+    if grade.points is None and any(score.selection for score in grade.scores):
+        return _("Partly graded"), "accent"
+    return _("Draft: {points}").format(points=points), "warning"
+
+
+def _submission_badge(student: GradingRow, state: WorkState) -> Badge:
+    """Say what is special about a submission that awaits a grade."""
     if student.has_stale_zero:
         return _("Work arrived"), "warning"
     if student.is_outdated:
         return _("Work arrived") if student.kind.has_posts else _("Resubmitted"), "accent"
-    if student.needs_resubmission:
-        return _("Returned"), "warning"
-    if student.latest_grade is not None and awaits_marks(student.latest_grade) and not student.exempt:
-        return _("To grade"), "accent"
-    return None
-
-
-def _grade_badge(student: GradingRow) -> Badge | None:
-    grade = student.latest_grade
-    points = format_grade(grade.points, student.grading) if grade else ""
-    if student.released is not None:
-        if student.has_unreleased_changes or student.has_autosave:
-            return _("{points}, changed").format(points=points), "warning"
-        return points, "success"
-    if grade is None:
-        return None
-    if grade.points is None and any(score.selection for score in grade.scores):
-        return _("Partly graded"), "accent"
-    return None if grade.is_blank else (_("Draft: {points}").format(points=points), "warning")
-
-
-def _submission_badge(student: GradingRow) -> Badge:
-    if student.exempt:
-        return _("Exempt") if student.is_assigned else _("Not assigned"), ""
-    if student.kind.has_posts:
-        return _post_badge(student)
-    if student.kind.has_scripts:
-        return _script_badge(student)
-    if student.current_version is None and not student.expects_work:
-        return _("Not graded"), ""
-    if student.current_version is None:
-        return (_("Unsubmitted"), "warning") if student.has_submitted else (_("Not submitted"), "")
-    if student.current_version.is_collected and not student.current_version.attempt:
+    version = student.current_version
+    if version is not None and version.is_collected and not version.attempt:
         return _("Collected"), "accent"
-    if student.is_late:
+    if state is WorkState.LATE:
         return _("Late"), "accent"
-    return (_("Files missing") if student.missing_files else _("To grade")), "accent"
-
-
-def _script_badge(student: GradingRow) -> Badge:
-    if student.script.unconfirmed_pages:
-        return _("Not confirmed"), "warning"
-    if student.has_script:
-        return _("To grade"), "accent"
-    return _("Absent") if student.script.content.is_absent else _("No script"), ""
-
-
-def _post_badge(student: GradingRow) -> Badge:
-    if student.first_post is None:
-        return _("Not posted"), ""
-    if student.is_ungraded_topic:
-        return _("Posted"), ""
-    return _("Late") if student.is_late else _("To grade"), "accent"
+    return _("Files missing") if student.missing_files else _("To grade"), "accent"
 
 
 def release_badge(student: GradingRow) -> Badge:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
+
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.report_cards.issuing import IssueState, TermLine, TermSheet
+from lms_desktop.client.report_cards.unresolved import UnresolvedWork
 from lms_desktop.client.report_cards.wording import describe_figures, format_grade, format_reported
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
@@ -30,15 +34,19 @@ from lms_desktop.views.widgets.common import (
     button,
     hbox,
     label,
+    list_row,
     menu_button,
+    pill,
     set_visible,
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.lists import LazyList, ListCard
 from lms_desktop.views.widgets.tables import Column, Table
 
 SIDE_WIDTH = 400
+ISSUE_DIALOG_WIDTH = 640
 _STATES = {
     IssueState.NOT_ISSUED: (N_("Not issued"), ""),
     IssueState.WAITING: (N_("Pending"), "accent"),
@@ -136,6 +144,8 @@ class TermGradesPage(Page):
         self._figures = label("", wrap=True)
         self._recipient = label("", "muted", wrap=True)
         self._problem = Banner("", "warning")
+        self._unresolved = LazyList("term_grades.unresolved", _("Unresolved work"), dividers=True)
+        self._listed: tuple[UnresolvedWork, ...] | None = None
         self._side = ScrollPage(
             self._name,
             vbox(form_field(_("&Grade"), self._override), self._calculated, gap=4),
@@ -143,6 +153,7 @@ class TermGradesPage(Page):
             self._figures,
             self._recipient,
             self._problem,
+            self._unresolved,
             None,
             gap=10,
             padding=0,
@@ -163,7 +174,7 @@ class TermGradesPage(Page):
             self.session, course=self._route.key, term=term, drafts=drafts
         )
         self._subtitle.set_full_text(self.sheet.course.content.title)
-        self._warnings.set_message(" ".join(self.sheet.warnings), "warning")
+        self._warnings.set_message("\n".join(self.sheet.warnings), "warning")
         self.table.set_rows(self.sheet.lines)
         if self.sheet.lines and self.table.selected_row() is None:
             self.table.select(self.sheet.lines[0].student)
@@ -189,6 +200,8 @@ class TermGradesPage(Page):
         state = self.sheet.state(line)
         if state is IssueState.NOT_ISSUED and not line.tutee.tutor_group:
             return _("No tutor group"), "danger"
+        if state is IssueState.NOT_ISSUED and line.unresolved:
+            return _("Unresolved: {n}").format(n=len(line.unresolved)), "warning"
         text, tone = _STATES[state]
         return _(text), tone
 
@@ -227,6 +240,31 @@ class TermGradesPage(Page):
         self._recipient.setText(_("Goes to {recipient}.").format(recipient=recipient) if recipient else "")
         problems = [sheet.obstacle(line), _describe_replaced(line), *sheet.changes(line)]
         self._problem.set_message("\n".join(filter(None, problems)), "warning")
+        if line.unresolved != self._listed:
+            self._listed = line.unresolved
+            self._unresolved.set_items(line.unresolved, self._build_unresolved_row)
+
+    def _build_unresolved_row(self, work: UnresolvedWork, dialog: Dialog | None = None) -> QWidget:
+        """Build a row that opens the work, for the selected student's panel or for `dialog`."""
+
+        def open_work() -> None:
+            if dialog is not None:
+                dialog.reject()
+            if (row := work.item.assignment) is None:
+                self.context.navigate(Route("gradebook", self._route.key, self.sheet.course.content.title))
+            else:
+                self.context.navigate(Route("grading", row.assignment, work.item.title, work.student))
+
+        owner = "term_grades" if dialog is None else "issue_grades"
+        return list_row(
+            f"{owner}.unresolved.{work.student}.{work.item.id}",
+            work.item.title if dialog is None else f"{work.name}  ·  {work.item.title}",
+            f"{work.effect} {work.remedy}",
+            trailing=(pill(work.label, "warning"),),
+            accessible_name=work.describe(),
+            wrap=True,
+            on_click=open_work,
+        )
 
     def _show_grade(self, line: TermLine, override: str) -> None:
         calculated = _calculated(line)
@@ -266,13 +304,22 @@ class TermGradesPage(Page):
             for group, n in groups.items()
         ]
         note = _("Students see them once their form tutor releases the report cards.")
-        warnings = [*_describe_blanks(sheet, ready), *sheet.warnings]
+        warnings = [*_describe_blanks(sheet, ready), *sheet.notes]
         parts = ("\n".join(recipients), "\n".join(skipped), "\n".join(warnings), note)
         title = ngettext("Issue {n} grade for {term}?", "Issue {n} grades for {term}?", len(ready))
-        prompt = ConfirmPrompt(
-            title.format(n=len(ready), term=sheet.term.name), "\n\n".join(filter(None, parts)), _("&Issue")
-        )
-        confirm(self, "issue_grades", prompt, self.messages, lambda: self._issue_reports(sheet, ready))
+        title = title.format(n=len(ready), term=sheet.term.name)
+        message = "\n\n".join(filter(None, parts))
+        dialog = Dialog(self, "issue_grades", title, _("&Issue"), self.messages, width=ISSUE_DIALOG_WIDTH)
+        dialog.setAccessibleDescription(message)
+        dialog.add(label(message, wrap=True))
+        if unresolved := [work for line in lines for work in line.unresolved]:
+            build_row = partial(self._build_unresolved_row, dialog=dialog)
+            heading = _("Unresolved work")
+            dialog.add(
+                ListCard("issue_grades.unresolved", heading, unresolved, build_row, count=len(unresolved))
+            )
+        dialog.on_submit = partial(self._issue_reports, sheet, ready)
+        dialog.open()
 
     async def _issue_reports(self, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
         batch = await issuing.issue_reports(self.session, sheet, lines)

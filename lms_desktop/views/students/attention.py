@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import NamedTuple
 
 from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QWidget
@@ -11,7 +10,6 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.students.attention import (
     ATTENTION_CHANGES,
     AttentionReport,
-    CourseConcerns,
     FlaggedStudent,
 )
 from lms_desktop.i18n import _
@@ -114,33 +112,29 @@ class AttentionSection(QObject):
         )
 
 
-class _AttentionRow(NamedTuple):
-    student: int
-    name: str
-    reasons: CourseConcerns
+def _describe_reasons(entry: FlaggedStudent) -> str:
+    if len(entry.courses) == 1:
+        return entry.courses[0].concerns.describe()
+    return "; ".join(course.describe() for course in entry.courses)
 
 
 class AttentionPage(Page):
-    """Lists every student who needs attention, with a row for each of their courses."""
+    """Lists every student who needs attention, in one row with the reasons from all their courses."""
 
     reload_on = ATTENTION_CHANGES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        link: CellLink[_AttentionRow] = student_link(context, lambda row: (row.student, row.name))
-        self.table: Table[_AttentionRow] = Table(
+        link: CellLink[FlaggedStudent] = student_link(context, lambda row: (row.student, row.name))
+        self.table: Table[FlaggedStudent] = Table(
             "attention.students",
             _("Needs attention"),
             [
                 Column(_("Student"), lambda row: row.name, 190, strong=True, link=link),
-                Column(_("Course"), lambda row: row.reasons.title, 190),
-                Column(
-                    _("Reasons"),
-                    lambda row: row.reasons.concerns.describe(),
-                    key=lambda row: -row.reasons.concerns.weight,
-                ),
+                Column(_("Course"), lambda row: ", ".join(course.title for course in row.courses), 190),
+                Column(_("Reasons"), _describe_reasons, key=lambda row: -row.weight),
             ],
-            identity=lambda row: (row.student, row.reasons.course),
+            identity=lambda row: row.student,
         )
         self.table.row_activated.connect(link.follow)
         self._empty = Card(EmptyState("check-circle", _("No student needs attention.")))
@@ -149,6 +143,7 @@ class AttentionPage(Page):
             "From the past four weeks: overdue work, two or more unexcused absences in the last ten lessons, "
             "and totals that fell by ten percentage points or more."
         )
+        rules += " " + _("Failing totals are listed too, if the course's grading scheme has a pass mark.")
         heading = vbox(label(_("Needs attention"), "display"), label(rules, "muted", wrap=True), gap=2)
         content = vbox(self.table, self._empty)
         self.set_content(
@@ -159,13 +154,7 @@ class AttentionPage(Page):
     async def load(self) -> None:
         tracker = self.context.attention
         report = await tracker.update()
-        self.table.set_rows(
-            [
-                _AttentionRow(entry.student, entry.name, course)
-                for entry in report.students
-                for course in entry.courses
-            ]
-        )
+        self.table.set_rows(report.students)
         is_clear = not (report.students or report.unreadable)
         set_visible(self.table, not is_clear)
         set_visible(self._empty, is_clear)

@@ -7,6 +7,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.submissions import submit as api
+from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
@@ -435,7 +436,11 @@ def _pending_status_text(progress: api.SubmissionProgress) -> str:
 
 
 def _idle_title(details: AssignmentDetails) -> str:
-    status = details.deadline.status
-    if details.current_version or status.exempt:
+    deadline = details.deadline
+    if details.current_version or deadline.status.exempt:
         return _("Your submission")
-    return _("Not submitted yet") if status.expects_work else _(status.kind.wording.no_work_badge)
+    return (
+        _("Not submitted yet")
+        if deadline.work.is_outstanding
+        else work_badge(deadline.status, deadline.now)[0]
+    )

@@ -7,7 +7,6 @@ from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, l
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.formatting import (
-    format_availability,
     format_day,
     format_due,
     format_full_date,
@@ -17,6 +16,8 @@ from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.status_labels import to_do_badge
+from lms_desktop.client.submissions.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses
@@ -27,7 +28,6 @@ from lms_desktop.school.messages.threads import list_unread_replies
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_graded_assignments,
-    list_outstanding_assignments,
 )
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.web.app import App
@@ -53,6 +53,7 @@ from lms_desktop.web.elements import (
     storable,
     storable_with_dates,
 )
+from lms_desktop.web.screen_cache import is_status_private
 from lms_desktop.web.screens.announcements import announcement_rows
 from lms_desktop.web.screens.discussions import unread_rows
 from lms_desktop.web.screens.messages import unread_row
@@ -76,7 +77,7 @@ async def show(app: App) -> Element:
     )
     cards, outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
         list_new_cards(session),
-        session.query(list_outstanding_assignments, student, now, accommodations),
+        load_to_do(session, now, accommodations),
         session.query(list_graded_assignments, student, accommodations),
         session.query(list_unread_topic_replies, student),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
@@ -100,7 +101,7 @@ async def show(app: App) -> Element:
                 due = format_due(status.due, zone, now)
                 if status.reason is DeadlineSource.EXTENSION:
                     due += " " + _("(extended)")
-                badge = None if is_copy and status.needs_resubmission else _badge(status, now, zone)
+                badge = None if is_copy and is_status_private(status) else _badge(status, now, zone)
                 groups.setdefault(_period(status.due, now, zone), []).append(
                     entry(status, due, "quiz", badge, status.kind.has_attempts and pill(_("At school")))
                     if status.assignment in quizzes
@@ -209,13 +210,8 @@ async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:
 
 
 def _badge(status: SubmissionStatusRow, now: int, zone: str) -> Element | None:
-    if status.needs_resubmission:
-        return pill(_("Returned"), "warning")
-    if status.availability.is_upcoming(now):
-        return pill(format_availability(status.availability, now, zone))
-    if not status.expects_work:
-        return pill(_(status.kind.wording.no_work_badge))
-    return pill(_("Missing"), "danger") if status.is_missing(now) else None
+    badge = to_do_badge(status, now, zone)
+    return None if badge is None else pill(*badge)
 
 
 def _period(due: int, now: int, zone: str) -> str:

@@ -137,7 +137,7 @@ def test_work_is_missing_once_the_students_own_deadline_has_passed(
         room.world.accept(room.instructor, plaintext_override(room.assignment, room.ann, **override))
     room.world.now = DUE + delay
     line = anns_line(room)
-    assert (line.cells[0].missing, line.percent) == (missing, 0 if missing else None)
+    assert (line.cells[0].status.is_missing, line.percent) == (missing, 0 if missing else None)
 
 
 def test_late_work_that_awaits_a_grade_is_not_a_zero() -> None:

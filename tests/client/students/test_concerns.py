@@ -156,3 +156,23 @@ def test_reasons_are_plain_words_and_add_up_for_the_ranking() -> None:
     found = Concerns(3, 2, 10, FallingTotal(7_800, 6_400))
     assert found.describe() == "3 overdue  ·  absent 2 of the last 10 lessons  ·  total fell from 78% to 64%"
     assert found.weight == 3 + 2 + 2
+
+
+@pytest.mark.parametrize(
+    ("percent", "pass_mark", "failing"),
+    [(58, 6_000, 5_800), (0, 6_000, 0), (60, 6_000, None), (0, None, None)],
+)
+def test_total_below_the_pass_mark(percent: int, pass_mark: int | None, failing: int | None) -> None:
+    found = concerns(graded(percent, 50), scheme=GradingScheme(pass_mark=pass_mark))
+    assert found == Concerns(failing=failing)
+    assert (found.weight > Concerns(overdue=1).weight) == (failing is not None)
+
+
+def test_unreadable_grade_is_neither_a_zero_nor_failing() -> None:
+    unreadable = GradeMark(unreadable=True)
+    work = unsubmitted(2, GradebookCell(unreadable, unreadable, record=1))
+    scheme = GradingScheme(missing_as_zero=True, pass_mark=6_000)
+    _book, line = calculate(work, scheme=scheme)
+    assert line.total is not None
+    assert (line.unreadable, line.total.possible) == (True, 0)
+    assert not concerns(work, scheme=scheme)

@@ -18,7 +18,6 @@ from lms_desktop.client.courses import announcements, course, extensions, staff,
 from lms_desktop.client.courses import copy as course_copy
 from lms_desktop.client.courses import submission_list as submission_lists
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.courses.submission_list import SubmissionState
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -40,6 +39,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.wire import decode
@@ -132,7 +132,7 @@ def test_bulk_extension_applies_to_all_and_export_escapes_formulas(
         assert {line.due for line in submission_list.statuses} == {due}
         assert set(submission_list.extensions.values()) == {"<i>The strike</i>"}
         assert all(
-            submission_list.state(line) is SubmissionState.NOT_SUBMITTED for line in submission_list.statuses
+            submission_list.state(line) is WorkState.NOT_SUBMITTED for line in submission_list.statuses
         )
 
         path = await submission_lists.export_submission_list(
@@ -187,26 +187,26 @@ def test_closed_assignment_honours_extensions_and_exemptions(
             instructor, assignment=assignment, students=[second.person.number], exempt=True, reason="Ill"
         )
 
-        async def states() -> dict[int, tuple[SubmissionState, str]]:
+        async def states() -> dict[int, tuple[WorkState, str]]:
             submission_list = await submission_lists.load_submission_list(instructor, assignment=assignment)
             return {
                 line.student: (submission_list.state(line), submission_list.exemptions.get(line.student, ""))
                 for line in submission_list.statuses
             }
 
-        assert (await states())[first.person.number] == (SubmissionState.ON_TIME, "")
-        assert (await states())[second.person.number] == (SubmissionState.EXEMPT, "Ill")
-        assert (await states())[teaching.absent[0]] == (SubmissionState.OVERDUE, "")
+        assert (await states())[first.person.number] == (WorkState.SUBMITTED, "")
+        assert (await states())[second.person.number] == (WorkState.EXEMPT, "Ill")
+        assert (await states())[teaching.absent[0]] == (WorkState.MISSING, "")
         assert assignment not in [
             item.assignment for item in (await dashboard.load_student_overview(second)).due
         ]
         await extensions.set_exemption(
             instructor, assignment=assignment, students=[second.person.number], exempt=False, reason=""
         )
-        assert (await states())[second.person.number][0] is SubmissionState.OVERDUE
+        assert (await states())[second.person.number][0] is WorkState.MISSING
         await extensions.close_assignment(instructor, assignment=assignment, closed=False)
         await submit_file(second, assignment, file)
-        assert (await states())[second.person.number][0] is SubmissionState.LATE
+        assert (await states())[second.person.number][0] is WorkState.LATE
 
     asyncio.run(run())
 

@@ -14,11 +14,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.scheme import load_scheme
-from lms_desktop.client.courses.submission_list import (
-    SubmissionState,
-    describe_due_date_change,
-    load_submission_list,
-)
+from lms_desktop.client.courses.submission_list import describe_due_date_change, load_submission_list
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.change_history import load_change_history
@@ -37,6 +33,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.quizzes import AttemptExtend, QuizRow
+from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import COURSE, ONE_NODE, Classroom, copy_classroom
 from tests.gateway.support import open_home
 from tests.node.launcher import node_command, set_clock
@@ -109,7 +106,7 @@ class Sitting:
         assert len(set(labels)) == 1, labels
         is_listed = any(item.kind == InboxKind.LATE for item in await load_inbox(staff))
         assert is_listed == (
-            row.needs_grading and grading_list.state(grading_list.statuses[0]) is SubmissionState.LATE
+            row.needs_grading and grading_list.state(grading_list.statuses[0]) is WorkState.LATE
         )
         return labels[0]
 

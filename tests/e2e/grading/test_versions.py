@@ -179,7 +179,7 @@ def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -
         details = await load_assignment_details(room.students[0], assignment=room.assignment)
         assert details.grade is not None
         assert details.grade.is_for_earlier_version
-        assert details.deadline.status.is_graded
+        assert details.deadline.work.is_graded
         assert "which version counts" in await import_csv(room, tmp_path, points="20", version="2")
         assert await released_total(room) == 5000
 

@@ -5,10 +5,11 @@ import asyncio
 import pytest
 
 from lms_desktop.client.batch import settle_outbox
-from lms_desktop.client.courses.submission_list import SubmissionState, load_submission_list
+from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.paper import arranging
 from lms_desktop.school.submissions.submission_status import list_grading_summaries
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.gradebook.grid import cell_appearance
 from tests.e2e.lab import Classroom
 from tests.e2e.paper.grading_room import GradingRoom
@@ -16,7 +17,7 @@ from tests.support import script_grading
 from tests.support.async_tests import async_test
 from tests.support.piles import read_as
 
-CHANGED = SubmissionState.SCRIPT_CHANGED
+CHANGED = WorkState.SCRIPT_CHANGED
 
 
 @pytest.fixture
@@ -25,7 +26,7 @@ def room(classroom: Classroom) -> GradingRoom:
     return GradingRoom(classroom)
 
 
-async def listed(room: GradingRoom) -> tuple[SubmissionState, str, int]:
+async def listed(room: GradingRoom) -> tuple[WorkState, str, int]:
     """Return Mia's state in the student list, her cell in the gradebook and the dashboard's count."""
     teacher = room.teacher
     await settle_outbox(teacher)
@@ -43,14 +44,14 @@ async def test_a_released_script_stays_changed_until_it_is_released_again(room: 
     await room.grade()
     await room.grade(student=room.yusuf)
     await room.release()
-    assert await listed(room) == (SubmissionState.GRADED, "15", 0)
+    assert await listed(room) == (WorkState.GRADED, "15", 0)
     pile, _pages = await room.scan(read_as(1, 2), file="rescan.pdf")
     await arranging.confirm_scripts(room.teacher, pile)
     assert await listed(room) == (CHANGED, "15 (changed)", 1)
     await room.grade(1600)  # Scoring a quiz and editing a rubric save drafts too.
     assert await listed(room) == (CHANGED, "16 (changed)", 1)
     await room.release()
-    assert await listed(room) == (SubmissionState.GRADED, "16", 0)
+    assert await listed(room) == (WorkState.GRADED, "16", 0)
 
 
 @pytest.mark.parametrize("is_released", [False, True])
@@ -67,7 +68,7 @@ async def test_a_grade_whose_script_was_discarded_needs_a_check(room: GradingRoo
     if is_released:
         await room.release()
     assert await listed(room) == (
-        SubmissionState.GRADED if is_released else SubmissionState.DRAFT_GRADE,
+        WorkState.GRADED if is_released else WorkState.DRAFT,
         "0",
         0,
     )

@@ -117,7 +117,7 @@ def test_work_waits_for_the_reopening_of_its_assignment(tmp_path: Path) -> None:
 async def assert_counts_on_time(classroom: Classroom, assignment: int) -> None:
     student = classroom.students[0]
     (status,) = await student.query(get_student_status, assignment, student.person.number)
-    assert (status.held, status.is_outstanding, status.is_late) == (None, False, False)
+    assert (status.held, status.status_at(status.due).is_outstanding, status.is_late) == (None, False, False)
 
 
 def test_work_still_counts_if_the_recovery_comes_after_closing(tmp_path: Path) -> None:

@@ -91,8 +91,10 @@ def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
             TermFigures(ReportedTotal(8250, "B"), ReportedTotal(7800, "C"), 0, AttendanceCounts(1, 1, 1, 0)),
             TermFigures(missing=1),
         ]
+        title = (await course.get_assignment(omar, classroom.assignment)).content.title
         assert sheet.warnings == (
-            "1 grade is not released, so it does not count.",
+            f"Yusuf Demir, “{title}”: Draft grade. It is left out of the total (points possible: 20). "
+            "Release the grade.",
             "These items are in no term: Oral.",
         )
         assert list(sheet.recipients.values()) == ["Form 8B (Tom)"]

@@ -20,6 +20,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import due_dates, my_submissions, receipts, submit, temp_files
+from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, unsubmit
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import Announcement
@@ -45,7 +46,7 @@ def test_unsubmitted_version_stays_in_history_and_can_be_resubmitted(
 
         page = await load_assignment_details(student, assignment=assignment)
         assert page.current_version is None
-        assert page.deadline.summary.endswith("left")
+        assert assignment_badge(page)[0].endswith("left")
         (version,) = page.versions
         assert version.withdrawn is not None
         assert not page.deadline.can_unsubmit
@@ -110,7 +111,7 @@ def test_extension_exemption_and_closure_are_explained(
         await extensions.close_assignment(classroom.instructor, assignment=assignment)
         page = await load_assignment_details(student, assignment=assignment)
         assert "closed" in page.deadline.late_policy_text()
-        assert page.deadline.summary == "closed"
+        assert assignment_badge(page)[0] == "Missing"
         due = int(time.time() * 1000) + DAY_MS
         await extensions.grant_extension(
             classroom.instructor,
@@ -131,7 +132,7 @@ def test_extension_exemption_and_closure_are_explained(
             classroom.instructor, assignment=assignment, students=[student_id], exempt=True, reason="Ill."
         )
         page = await load_assignment_details(student, assignment=assignment)
-        assert page.deadline.summary == "exempt"
+        assert assignment_badge(page)[0] == "Exempt"
         assert "exempt" in page.deadline.late_policy_text()
         assert page.exemption_reason == "Ill."
 

@@ -58,7 +58,7 @@ def test_exempt_student_is_not_missing_or_counted(classroom: Classroom) -> None:
         row.name for row in submission_status.list_missing_submissions(db, classroom.instructor, DUE + DAY)
     ] == ["Ann Lee", "Bo Chan"]
     row = status_of(classroom, classroom.ann, *granted)
-    assert (row.exempt, row.is_outstanding) == (True, False)
+    assert (row.exempt, row.status_at(row.due).is_outstanding) == (True, False)
     assert submission_status.list_outstanding_assignments(db, classroom.ann, START, granted) == []
     assert [
         row.name
@@ -150,7 +150,12 @@ def test_unsubmit_resets_status_to_not_submitted(classroom: Classroom) -> None:
     ann_submission = world.accept(classroom.ann, world.make_submission(classroom.assignment))
     world.accept(classroom.ann, SubmissionWithdraw(ann_submission))
     row = status_of(classroom, classroom.ann)
-    assert (row.submission, row.is_outstanding, row.timing, row.needs_grading) == (None, True, None, False)
+    assert (row.submission, row.status_at(row.due).is_outstanding, row.timing, row.needs_grading) == (
+        None,
+        True,
+        None,
+        False,
+    )
     (version,) = submissions.list_submission_versions(world.db, classroom.assignment, classroom.ann)
     assert (version.submission, version.withdrawn) == (ann_submission, world.now)
     assert [

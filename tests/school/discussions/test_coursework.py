@@ -82,7 +82,7 @@ def test_an_ungraded_topic_without_a_due_date_is_no_task(classroom: Classroom) -
     assert not to_do(debate, classroom.ann)
     assert list_student_progress(db, classroom.ann) == progress
     (status,) = get_student_status(db, debate.topic, classroom.ann)
-    assert not status.is_missing(START + 1000 * DAY)
+    assert not status.status_at(START + 1000 * DAY).is_missing
 
 
 def test_a_grade_is_for_a_post_of_that_student_in_that_topic(classroom: Classroom) -> None:

@@ -44,7 +44,7 @@ def test_it_is_never_missing_or_counted_as_unsubmitted(classroom: Classroom) -> 
     essay = Dated(classroom, ESSAY)
     missing = {row.assignment for row in list_missing_submissions(db, classroom.instructor, DUE + DAY)}
     assert missing & {essay.id, reading.id} == {essay.id}
-    assert not reading.status().is_missing(DUE + DAY)
+    assert not reading.status().status_at(DUE + DAY).is_missing
     assert not reading.status().accepts_submissions(START)
 
 

@@ -11,12 +11,12 @@ from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import AttemptStart, current_quiz_manifests, get_quiz
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.submissions.submission_status import (
-    ScriptState,
     get_student_status,
     list_assignment_statuses,
     list_missing_submissions,
 )
 from lms_desktop.school.submissions.submissions import SubmissionAccept
+from lms_desktop.school.submissions.work_status import ScriptState
 from tests.school.sample_assignments import DUE, ESSAY, PAPER, Dated
 from tests.school.world import DAY, START, Classroom, fake_encrypted_item, seed
 
@@ -34,7 +34,7 @@ def test_nobody_is_missing_and_nobody_can_submit(classroom: Classroom) -> None:
     missing = list_missing_submissions(item.world.db, item.instructor, DUE + DAY)
     assert item.id not in {row.assignment for row in missing}
     assert item.status().kind.has_scripts
-    assert not item.status().is_missing(DUE + DAY)
+    assert not item.status().status_at(DUE + DAY).is_missing
     assert item.world.apply(item.ann, item.work(START)).result.code == Outcome.NOTHING_TO_SUBMIT
 
 

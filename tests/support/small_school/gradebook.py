@@ -20,7 +20,7 @@ async def seed_gradebook(instructor: Session, course: int, students: Sequence[in
         weighted=True,
         rules=(GradeItemRule(item, 1),),
         late=LatePolicy(1000, 5000).counting_like(default.late),
-        scale=parse_scale(SCALE_PRESETS["A to F"]),
+        scale=parse_scale(SCALE_PRESETS["A to F"].text),
     )
     await save_scheme(instructor, course=course, scheme=scheme, replaces=None)
     for student, points in zip(students, cycle((800, 950, 700, 850))):

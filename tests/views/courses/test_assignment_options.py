@@ -108,7 +108,7 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     release(grader)
     book = grader.run(load_gradebook(room.instructor, course=room.course))
     assert book.lines[0].percent == 100_00
-    assert not any(line.cells[1].missing or line.cells[1].late for line in book.lines)
+    assert not any(line.cells[1].status.is_missing or line.cells[1].late for line in book.lines)
     assert [parse_edit(book, book.lines[0], 1, text).mark.points for text in "ci"] == [1000, 0]
     with pytest.raises(InvalidInputError, match="already have points"):
         grader.run(check_grading_change(room.instructor, book.items[1].assignment, JOURNAL))

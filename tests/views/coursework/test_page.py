@@ -92,7 +92,7 @@ def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar:
     switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.everyone")
     omar.press("coursework.ok")
-    assert all(row.is_outstanding for row in omar.page.submission_list.statuses)
+    assert all(row.status_at(row.due).is_outstanding for row in omar.page.submission_list.statuses)
 
 
 def test_grading_form_shows_a_long_rubric_in_full(omar: Actor) -> None:

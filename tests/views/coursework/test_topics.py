@@ -92,7 +92,7 @@ def test_a_students_posts_are_graded_and_released(omar: Actor, open_app) -> None
     omar.press("release.ok")
     omar.wait_until_closed("release")
     (entry,) = (entry for entry in omar.run(load_own_grades(mia)) if entry.assignment == topic)
-    assert (entry.earned, entry.is_graded) == (800, True)
+    assert (entry.earned, entry.status_at(entry.due).is_graded) == (800, True)
 
 
 @pytest.mark.parametrize(("points", "choice"), [(0, "keep"), (500, "keep"), (500, "count")])

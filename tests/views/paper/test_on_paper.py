@@ -84,14 +84,14 @@ def test_staff_lists_follow_scripts_and_absence_makes_no_grade(open_app, tmp_pat
 
     def wait_for_states(*expected: str) -> None:
         def states() -> dict[int, str]:
-            return {row.student: listing.submission_list.state(row).value for row in listing.statuses}
+            return {row.student: listing.submission_list.state(row).name.lower() for row in listing.statuses}
 
         omar.wait_until(lambda: states() == dict(zip((scanned, absent, missing), expected, strict=True)))
 
     wait_for_states("no_script", "no_script", "no_script")
     omar.run(give_script(session, course=home, assignment=test, student=scanned))
     omar.run(set_absent(session, course=home, assignment=test, student=absent, is_absent=True))
-    wait_for_states("to_grade", "absent", "no_script")
+    wait_for_states("scanned", "absent", "no_script")
     omar.wait_for_text("Scanned: 1. Absent: 1. No script: 1.")
 
     (summary,) = [

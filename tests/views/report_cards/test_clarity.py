@@ -5,12 +5,15 @@ from PySide6.QtCore import Qt
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.course import add_assignment, list_courses
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.people.people import rename
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.report_cards.issuing import issue_reports, load_term_sheet
 from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.deadlines import HOUR
 from lms_desktop.views.screen.page import Route
 from tests.support.attendance import mark_lesson
 from tests.support.report_cards import add_tutor_group, release_all
@@ -98,3 +101,19 @@ def test_blank_grades_and_later_changes_are_pointed_out(end: TermEnd) -> None:
     omar.wait_for_text("1 student still sees an earlier card.")
     end.mark_present(end.group)
     omar.wait_for_text("Attendance was “–” and is now “Attended 1 of 1 lesson”.")
+
+
+def test_unscanned_exam_is_named_before_issuing_and_opens_for_grading(end: TermEnd) -> None:
+    omar = end.omar
+    content = Assignment("Exam", "", None, now_ms() - HOUR, "UTC", 8000, submission_type=SubmissionType.PAPER)
+    exam = omar.run(add_assignment(end.staff, course=end.course, content=content)).record_id
+    go(omar, Route("term_grades", end.course))
+    omar.press("term_grades.issue")
+    for line in omar.page.sheet.lines:
+        row = f"issue_grades.unresolved.{line.student}.{exam}"
+        assert omar.find(row).accessibleName() == (
+            f"{line.tutee.name}, “Exam”: No script. It is left out of the total (points possible: 80). "
+            "Scan the script, enter a grade, or exempt the student."
+        )
+    omar.press(row)
+    omar.wait_for_text("No script yet.")

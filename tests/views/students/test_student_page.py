@@ -11,7 +11,7 @@ from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.gradebook.explanation import format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.messages.sending import message_students
@@ -20,6 +20,7 @@ from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.students.student_page import StudentPage
 from lms_desktop.views.widgets.common import RowButton
@@ -98,7 +99,7 @@ def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
     omar.wait_for_text(f"{book.title}: 1 overdue")
     omar.press("dashboard.attention.all")
     line = next(line for line in book.lines if line.username == "mia")
-    omar.page.table.select((line.student, book.course.course))
+    omar.page.table.select(line.student)
     QTest.keyClick(omar.page.table, Qt.Key.Key_Return)
     omar.wait_for_text(format_total(book.scheme, line.percent))
     assert "First term" in omar.visible_text()
@@ -226,3 +227,23 @@ def test_hidden_names_have_no_link(open_app) -> None:
     page.table.selectRow(0)
     press_alt_enter(omar, page.table)
     assert omar.page is page
+
+
+def test_failing_student_has_one_row_for_all_courses(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    book = first_book(omar)
+    line = next(line for line in book.lines if line.username == "mia")
+    art = omar.run(courses.create_course(session, Course("Art", "", ""))).record_id
+    omar.run(courses.enrol(session, course=art, students=(line.student,)))
+    add_overdue_work(omar, art)
+    SchemeDialog(omar.page, omar.page.context, book).open()
+    omar.find("scheme.tabs").setCurrentIndex(3)
+    omar.type("scheme.pass_mark", "100")
+    omar.press("scheme.ok")
+    omar.wait_for_text("failing with")
+    go(omar, Route("attention"))
+    model = omar.page.table.rows
+    (row,) = (row for row in model.rows if row.student == line.student)
+    reasons = model.columns[-1].text(row)
+    assert reasons == f"{book.title}: failing with {format_percent(line.percent)}; Art: 1 overdue"

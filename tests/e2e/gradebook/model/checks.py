@@ -1,4 +1,4 @@
-"""Compares everything that shows a grade or total with the oracle."""
+"""Compares everything that shows a grade, total or status with the oracle."""
 
 import csv
 import io
@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pypdf import PdfReader
 
+from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.changes import GradeChange
@@ -21,10 +22,12 @@ from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
 from lms_desktop.trust.grade_reports import GradeReport
-from tests.e2e.gradebook.model.oracle import NO_TERM, Course, View
+from tests.e2e.gradebook.model.oracle import NO_TERM, Course, Status, View
 from tests.support.pdf_text import page_text
 
 Snapshot = tuple[int | None, int | None]
@@ -76,6 +79,38 @@ async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebo
 async def check_student(student: Session, course: int, predicted: View) -> None:
     book = await load_gradebook(student, course=course)
     _expect("student's view", _view(book, book.lines[0]), predicted)
+
+
+def _status(status: WorkStatus) -> Status:
+    delivery = status.delivery.name.lower().replace("_", " ")
+    return Status(delivery, status.is_required, status.held is not None, status.is_counted)
+
+
+async def check_statuses(student: Session, book: Gradebook, line: GradebookLine, model: Course) -> None:
+    """Check a current student's Grades page and To do list, and their line in the staff's gradebook."""
+    name = line.username
+    now = await student.now_ms()
+    own = {entry.assignment: entry.status_at(now) for entry in await load_own_grades(student)}
+    to_do = {row.assignment for row in await load_to_do(student, now, await load_accommodations(student))}
+    for column, cell in zip(book.items, line.cells, strict=False):
+        if column.assignment is None:
+            continue
+        assignment = column.assignment.assignment
+        item = model.items[column.title]
+        work = item.work[name]
+        what = f"{column.title} of {name}"
+        predicted = model.status(item, name)
+        if predicted.delivery != "not assigned":
+            _expect(f"own status in {what}", _status(own[assignment]), predicted)
+            assert work.released or not own[assignment].is_graded, what
+        if item.is_on_paper:
+            _expect(f"script for {what}", cell.status.is_received, bool(work.script))
+            continue
+        _expect(f"status in {what}", _status(cell.status.without_drafts()), predicted)
+        if item.expects_work and not work.days:
+            _expect(f"{what} is to do", assignment in to_do, model.owes(item, name))
+        if not (work.days or work.released or work.exempt):
+            _expect(f"draft in {what}", cell.status.state is WorkState.DRAFT, bool(work.draft))
 
 
 async def check_own_records(student: Session, book: Gradebook, line: GradebookLine, predicted: View) -> None:

@@ -241,6 +241,7 @@ class SchoolYear(RuleBasedStateMachine):
                 student, view = self.students[line.username], course.model.view(line.username)
                 if not line.former:
                     await checks.check_student(student, course.id, view)
+                    await checks.check_statuses(student, book, line, course.model)
                 if everything or self._documented.get((course.id, line.username)) != view:
                     await checks.check_documents(self.staff, book, line, view, self.folder)
                     await checks.check_own_records(student, book, line, view)

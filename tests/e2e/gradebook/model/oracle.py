@@ -1,4 +1,4 @@
-"""Predicts grades and totals from the rules in the gradebook guide. It imports nothing from the product.
+"""Predicts grades, totals and statuses from the gradebook guide. It imports nothing from the product.
 
 Points and totals are integer hundredths; weights and deductions are whole percentages. Time is in days:
 everything happens at 19:30 and is due at 20:00. Day 0 is a Thursday, and the clocks go back on day 3.
@@ -276,6 +276,15 @@ class View(NamedTuple):
     terms: dict[str, int]
 
 
+class Status(NamedTuple):
+    """What a student is told about one assignment. `delivery` says how it arrived, or why it has not."""
+
+    delivery: str
+    is_required: bool
+    is_held: bool
+    is_counted: bool
+
+
 @dataclass
 class Course:
     """`attendance` has the students who were enrolled on the evening of each past day."""
@@ -356,7 +365,7 @@ class Course:
 
         Work on paper is left out, because not every course has it.
 
-        With `zeros`, also return those that count for missing work.
+        With `zeros`, also return those that count for missing work, unless it is held or has a draft.
         """
         shares: dict[str, Fraction | None] = {}
         for title, item in self.items.items():
@@ -365,11 +374,42 @@ class Course:
                 continue
             if work.exempt:
                 shares[title] = None
-            elif points is None or not (work.released or zeros):
+            elif points is None or not (work.released or (zeros and not (work.draft or work.undecided))):
                 continue
             elif points <= item.points and not target.items[title].work[student].answers:
                 shares[title] = Fraction(points, item.points)
         return shares
+
+    def status(self, item: Item, student: str) -> Status:
+        """Return a current student's status. It never looks at the draft."""
+        work = item.work[student]
+        today = len(self.attendance)
+        due = max(item.due, work.extension)
+        was_away = due < today and student not in self.attendance[due]
+        day = work.last_day or 0
+        is_late = item.expects_work and (floor(day) if self.scheme.excuses_granted_time else day) > due
+        reasons = {
+            "not assigned" if item.selected_only else "exempt": work.exempt,
+            "late" if is_late else "submitted": work.days,
+            "graded": work.released,
+            "rejected" if work.is_held_rejected else "held": work.undecided,
+            "nothing to submit": not item.expects_work,
+            "not required": was_away,
+            "missing": due < today,
+            "not open": today < (item.opens or 0),
+        }
+        return Status(
+            next((reason for reason, applies in reasons.items() if applies), "not submitted"),
+            is_required=item.expects_work and not (work.exempt or was_away),
+            is_held=bool(work.undecided),
+            is_counted=bool(work.released) and not work.exempt,
+        )
+
+    def owes(self, item: Item, student: str) -> bool:
+        """Return whether unsubmitted work is on the To do list. A zero does not remove it."""
+        has_points = any(score.points for score in item.work[student].released)
+        has_closed = item.has_closed(student, len(self.attendance))
+        return self.status(item, student).is_required and not (has_points or has_closed)
 
     def view(self, student: str, *, drafts: bool = False) -> View:
         grades = {}

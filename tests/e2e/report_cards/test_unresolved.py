@@ -1,0 +1,108 @@
+"""What staff are told before they issue term grades. Mia starts with 18 of 20."""
+
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.client.courses import course
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.grade_transfers import describe_unsettled, list_offerable
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.report_cards.issuing import issue_reports
+from lms_desktop.client.report_cards.unresolved import list_unresolved
+from lms_desktop.school.submissions.work_status import WorkState
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.e2e.report_cards.year import Year, start_year
+from tests.support.archives import export_archive
+from tests.support.async_tests import async_test
+from tests.support.exams import open_exam, write_essay
+from tests.support.gradebook import set_scheme
+from tests.support.quiz_items import sample_quiz
+from tests.support.script_grading import grade, put_on_paper, release_all
+
+
+async def mias_unresolved(year: Year) -> list[tuple[str, str]]:
+    (line,) = (line for line in (await year.grades()).lines if line.tutee.username == "mia")
+    return [(work.label, work.effect) for work in line.unresolved]
+
+
+@async_test
+async def test_a_leavers_draft_is_reported_and_never_issued_as_zero(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    omar = classroom.instructor
+    mia = classroom.students[0].person.number
+    project = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+    await grade(omar, project, mia, 1000)
+    await course.unenrol(omar, course=classroom.course, student=mia)
+    assert await mias_unresolved(year) == [
+        ("Draft grade", "It is left out of the total (points possible: 20).")
+    ]
+
+    await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+    sheet = await year.grades()
+    with pytest.raises(InvalidInputError, match="would count as zero"):
+        await issue_reports(omar, sheet, sheet.lines)
+    assert [each.points for each in await list_offerable(omar, course=classroom.course, student=mia)] == [
+        1800
+    ]
+    assert "not transferred" in await describe_unsettled(omar, course=classroom.course, student=mia)
+
+    await release_grades(omar, preview=await preview_release(omar, assignment=project, former=[mia]))
+    sheet = await year.grades()
+    assert not sheet.warnings
+    (await issue_reports(omar, sheet, sheet.lines)).raise_if_rejected()
+
+
+@async_test
+async def test_answers_and_grades_under_review_are_named(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    omar = classroom.instructor
+    mia = classroom.students[0]
+    await put_on_paper(omar, classroom.assignment)  # It then accepts regrade requests.
+    await request_regrade(mia, course=classroom.course, assignment=classroom.assignment, text="Why?")
+    assert await mias_unresolved(year) == [("Regrade request", "The released grade counts: 18 / 20.")]
+    (thread,) = (await load_regrades(omar, course=classroom.course, assignment=classroom.assignment)).threads
+    await reply_to_request(omar, thread, "It stands.")
+
+    quiz = await open_exam(omar, classroom.course, key=sample_quiz("essay"))
+    attempt = await start_attempt(mia, quiz.assignment)
+    write_essay(attempt, "Because.")
+    await mia.wait_for_outcome(await attempt.submit(), "")
+    await QuizScorer(omar, quiz.assignment).score()
+    ((label, effect),) = await mias_unresolved(year)
+    assert label in ("Submitted", "Under review")
+    assert effect.startswith("It is left out")
+
+
+@async_test
+async def test_an_unreadable_grade_is_reported_and_is_not_missing(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+    mia = await year.reset(classroom.students[0])
+    (entry,) = await load_own_grades(mia)
+    assert entry.status_at(entry.due + DAY_MS).state is WorkState.UNREADABLE
+
+    locked = await year.reset(classroom.instructor)
+    book = await load_gradebook(locked, course=classroom.course)
+    (work,) = list_unresolved(book, year.term, await locked.now_ms())
+    assert (work.name, work.label) == ("Mia Larsen", "Cannot be opened")
+    assert book.lines[0].percent is None
+
+
+@async_test
+async def test_the_archive_shows_the_points_that_count(classroom: Classroom, tmp_path: Path) -> None:
+    mia = classroom.students[0]
+    await set_scheme(classroom, GradingScheme(late=LatePolicy(1000)))
+    essay = await new_assignment(classroom, due_in_ms=-36 * HOUR_MS)
+    file = tmp_path / "essay.txt"
+    file.write_text("My essay")
+    await submit_file(mia, essay, file)
+    await grade(classroom.instructor, essay, mia.person.number, 1800)
+    await release_all(classroom.instructor, essay)
+    assert "14 / 20" in (await export_archive(mia, mia.person.number, tmp_path)).text

@@ -1,0 +1,43 @@
+"""Properties of the status function, and the states that are hard to reach on a real node."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from lms_desktop.school.submissions.work_status import (
+    GradeResult,
+    WorkDates,
+    WorkFacts,
+    WorkState,
+    work_status,
+)
+
+OVERDUE = WorkFacts(WorkDates(has_due_date=True, is_past_due=True), expects_work=True)
+FACTS = st.builds(
+    OVERDUE._replace,
+    is_submitted=st.booleans(),
+    is_held=st.booleans(),
+    released=st.sampled_from(GradeResult),
+)
+
+
+@given(FACTS, st.sampled_from(GradeResult))
+def test_a_draft_changes_nothing_that_reaches_the_student(facts: WorkFacts, draft: GradeResult) -> None:
+    with_draft = work_status(facts._replace(draft=draft))
+    status = work_status(facts)
+    assert with_draft.without_drafts() == status
+    assert (with_draft.is_counted, with_draft.is_unmet) == (status.is_counted, status.is_unmet)
+
+
+@pytest.mark.parametrize(
+    ("facts", "state"),
+    [
+        (OVERDUE._replace(released=GradeResult.UNREADABLE), WorkState.UNREADABLE),
+        (OVERDUE._replace(draft=GradeResult.UNREADABLE), WorkState.UNREADABLE),
+        (OVERDUE._replace(is_submitted=True, draft=GradeResult.INCOMPLETE), WorkState.UNDER_REVIEW),
+        (OVERDUE._replace(released=GradeResult.POINTS, has_script_change=True), WorkState.SCRIPT_CHANGED),
+        (OVERDUE._replace(released=GradeResult.FEEDBACK, takes_points=False), WorkState.FEEDBACK),
+    ],
+)
+def test_state(facts: WorkFacts, state: WorkState) -> None:
+    assert work_status(facts).state is state
