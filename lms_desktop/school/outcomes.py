@@ -157,6 +157,8 @@ class Outcome(IntEnum):
     POST_HIDDEN = 216
     NOTHING_TO_REVEAL = 217
     TOO_MANY_REPORTS = 218
+    PARENT_HIDDEN = 219
+    PARENT_HELD = 220
 
     # Devices.
     DEVICE_NOT_ALLOWED = 480
@@ -323,6 +325,10 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.TOPIC_LOCKED: N_("This discussion is locked. Ask your instructor if you still need to post."),
     Outcome.MUTED: N_("Your instructor has muted you in this discussion. You can still read it."),
     Outcome.TOO_MANY_TOPIC_POSTS: N_("You have reached the limit for posts and edits in this discussion."),
+    Outcome.PARENT_HIDDEN: N_("Staff have hidden the post that you replied to. Write a new post instead."),
+    Outcome.PARENT_HELD: N_(
+        "The class cannot see that post yet. Reply again once staff have approved or revealed it."
+    ),
     Outcome.POST_HIDDEN: N_("Staff have hidden this post, so it cannot be edited."),
     Outcome.NOTHING_TO_REVEAL: N_("This discussion is no longer hidden until revealed. Check its settings."),
     Outcome.TOO_MANY_REPORTS: N_(

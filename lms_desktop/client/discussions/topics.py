@@ -369,7 +369,8 @@ async def write_post(
 
     Raises:
         InvalidInputError: The text is empty or too long, or the topic is not available.
-        CommandRejectedError: The topic is locked or not open, or the user is muted or at their limit.
+        CommandRejectedError: The topic is locked or not open, or the user is muted or at their limit. Also if
+            a student replies to a post that is hidden or held.
     """
     build = await prepare_post(session, TopicPost, assignment, parent, text)
     return await session.send(build, label=_("Post in a discussion"), command_id=command_id)

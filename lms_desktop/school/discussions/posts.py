@@ -59,7 +59,8 @@ class TopicPost(Command):
     """Add a post to a topic (its course's students and staff).
 
     Attributes:
-        parent: The post that it replies to, which must not be a reply.
+        parent: The post that it replies to, which must not be a reply. From rules version 3, a student
+            cannot reply to a post that is hidden or held.
         content: Encrypted for its author, as the item's student, and for their staff.
         class_key: The post's key, encrypted with a topic key so that classmates can read the post. It is
             ignored if the post must wait for approval or for the topic to be revealed.
@@ -254,6 +255,20 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
         set_current_record(db, command.assignment, ctx.author, "submission", post)
         changes |= Changes.SUBMISSIONS | Changes.PROGRESS
     return topic.assignment.rule_result((post, is_shared), changes, student=None if is_shared else ctx.author)
+
+
+@rule(TopicPost, since=3)
+def _apply_topic_post_v3(db: Database, command: TopicPost, ctx: CommandContext) -> RuleResult:
+    """Also reject a student's reply to a post that staff keep from the class."""
+    course = require_topic(db, command.assignment).assignment.course
+    if command.parent is not None and is_enrolled(db, course, ctx.author):
+        parent = require_post(db, command.assignment, command.parent)
+        require(not parent.is_hidden, Outcome.PARENT_HIDDEN)
+        # While an edit waits for approval, the class still sees the earlier version and may reply to it.
+        sql = "SELECT version FROM school_topic_versions WHERE post = ?"
+        versions = db.execute(sql, (parent.post,)).fetchall()
+        require(not all(_is_held(db, version) for (version,) in versions), Outcome.PARENT_HELD)
+    return _apply_topic_post(db, command, ctx)
 
 
 @rule(

@@ -402,3 +402,15 @@ async def test_a_paired_device_posts_and_refuses_a_key_that_staff_did_not_sign(c
         with pytest.raises(CommandRejectedError):
             await post(phone, topic, "Too late")
         assert [each.text for each in (await load_discussion(phone, assignment=topic)).unsent] == ["Too late"]
+
+
+@async_test
+async def test_a_reply_to_a_post_that_was_just_hidden_returns_its_text(classroom: Classroom) -> None:
+    mia, yusuf = classroom.students
+    topic = await start_topic(classroom)
+    parent = await post(mia, topic, "Rude")
+    await moderation.set_hidden(classroom.instructor, assignment=topic, posts=[parent], hidden=True)
+    with pytest.raises(CommandRejectedError, match="hidden the post that you replied to"):
+        await post(yusuf, topic, "Be kind", parent)
+    (rejected,) = (await load_discussion(yusuf, assignment=topic)).unsent
+    assert (rejected.text, rejected.rejection) == ("Be kind", Outcome.PARENT_HIDDEN.message)

@@ -281,3 +281,30 @@ def test_erased_posts_replay_from_their_tombstones_and_fence_off_waiting_ones(ro
     for table in ("school_items", "school_item_recipients", "school_topic_posts"):
         assert replica.tables()[table] == world.tables()[table]
     assert world.reject(room.ann, debate.make_post()) is Outcome.WRITTEN_BEFORE_ERASURE
+
+
+def test_only_staff_reply_to_a_hidden_post(room: Classroom) -> None:
+    debate = Debate(room)
+    post = debate.post(room.ann)
+    room.world.accept(room.instructor, TopicPostHide(debate.topic, (post,), True))
+    for student in (room.ann, room.bo):
+        assert room.world.reject(student, debate.make_post(post)) is Outcome.PARENT_HIDDEN
+    debate.post(room.instructor, post)
+    room.world.accept(room.instructor, TopicPostHide(debate.topic, (post,), False))
+    debate.post(room.bo, post)
+
+
+@pytest.mark.parametrize("mode", [TopicMode.APPROVE_FIRST, TopicMode.HIDDEN_UNTIL_REVEALED])
+def test_students_reply_to_a_held_post_once_a_version_is_approved(room: Classroom, mode: TopicMode) -> None:
+    debate = Debate(room, topic_mode=mode)
+    post = debate.post(room.ann)
+    assert room.world.reject(room.bo, debate.make_post(post)) is Outcome.PARENT_HELD
+    room.world.accept(room.instructor, TopicPostApprove(debate.topic, debate.version_keys(post)))
+    room.world.accept(room.ann, debate.make_edit(post))
+    debate.post(room.bo, post)
+
+
+def test_rules_version_2_accepts_a_reply_to_a_held_post(room: Classroom) -> None:
+    room.world.db.execute("UPDATE school_settings SET rules_version = 2")
+    debate = Debate(room, topic_mode=TopicMode.APPROVE_FIRST)
+    debate.post(room.bo, debate.post(room.ann))
