@@ -23,6 +23,7 @@ from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.client.errors import (
     CannotDecryptError,
     ContentErasedError,
+    DeferredKeyError,
     FeatureUnavailableError,
     OutdatedKeyError,
     UntrustedKeyError,
@@ -41,7 +42,14 @@ from lms_desktop.school.courses.courses import (
     list_staff_wrapped_keys,
 )
 from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
-from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
+from lms_desktop.school.encrypted_items import (
+    DEFERRED_KEY,
+    NO_KEYS,
+    EncryptedItem,
+    EncryptedRow,
+    ItemPlaintext,
+    WrappedKey,
+)
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.home_access.devices import get_device_pins
 from lms_desktop.school.machines.lifecycle import get_school
@@ -310,6 +318,16 @@ class Recipient:
     rules_version: int = 1
     erasure_stamp: int = 0
 
+    def wrap(self, item_key: bytes, context: EncryptionContext) -> WrappedKey:
+        """Encrypt an item key for this recipient. `DEFERRED_RECIPIENT` gets only a placeholder."""
+        if self == DEFERRED_RECIPIENT:
+            return DEFERRED_KEY
+        return WrappedKey(self.key, wrap_item_key(item_key, self.public, context))
+
+
+DEFERRED_RECIPIENT = Recipient(NO_KEYS, b"")
+"""Stands for a student who has never signed in. See `client.release_keys`."""
+
 
 def encrypt_item(
     content: ItemPlaintext,
@@ -335,10 +353,8 @@ def encrypt_item(
     return EncryptedItem(
         ciphertext=item_encryption.encrypt_item(key, encode(content), context, padding_size),
         commitment=key_commitment(key, context),
-        staff=WrappedKey(staff.key, wrap_item_key(key, staff.public, context)),
-        student=None
-        if student is None
-        else WrappedKey(student.key, wrap_item_key(key, student.public, context)),
+        staff=staff.wrap(key, context),
+        student=None if student is None else student.wrap(key, context),
         group=staff.group,
         erasure_stamp=staff.erasure_stamp,
     )
@@ -474,7 +490,7 @@ class Decryptor:
             name = rows[0].name if rows else _("This student")
             raise CannotDecryptError(
                 _("{name} has not signed in yet.").format(name=name),
-                hint=_("You can release this after their first sign-in."),
+                hint=_("Try again after their first sign-in."),
             )
         return Recipient(rows[0].key, rows[0].encryption)
 
@@ -550,10 +566,12 @@ class Decryptor:
 
         Raises:
             CannotDecryptError: The item has not been released, or is corrupt.
-            OutdatedKeyError: It was encrypted for one of the student's previous keys.
+            OutdatedKeyError: It was encrypted for one of the student's previous keys, or before they had any.
         """
         if row.student_wrapped_key is None:
             raise CannotDecryptError(_("This has not been released to you."))
+        if row.student_key == NO_KEYS:
+            raise ContentErasedError if row.student_wrapped_key == ERASED_CIPHERTEXT else DeferredKeyError
         if row.student_key != self._key_version:
             raise OutdatedKeyError
         return self._unwrap_item_key(row.student_wrapped_key, self._keys.encryption, row, kind)
@@ -700,12 +718,7 @@ def _wrap_item_keys(
     keys: Sequence[tuple[StaleItemRow, bytes]], recipient: Recipient
 ) -> tuple[ItemWrappedKey, ...]:
     return tuple(
-        ItemWrappedKey(
-            item.item,
-            WrappedKey(
-                recipient.key, wrap_item_key(key, recipient.public, encryption_context(item, item.kind))
-            ),
-        )
+        ItemWrappedKey(item.item, recipient.wrap(key, encryption_context(item, item.kind)))
         for item, key in keys
     )
 

@@ -139,6 +139,17 @@ class OutdatedKeyError(CannotDecryptError):
         )
 
 
+class DeferredKeyError(OutdatedKeyError):
+    """An item was released before the user's first sign-in, and staff have yet to wrap its key for them."""
+
+    def __init__(self) -> None:
+        CannotDecryptError.__init__(
+            self,
+            _("You cannot open this yet because it was released before your first sign-in."),
+            hint=_("It becomes available after your instructor next signs in. If it does not, ask them."),
+        )
+
+
 class ContentErasedError(OutdatedKeyError):
     """An administrator has erased the item's content."""
 

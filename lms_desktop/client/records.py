@@ -23,13 +23,15 @@ from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, en
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
 from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.release_keys import (
+    release_recipient,
+)
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
 from lms_desktop.school.courses.courses import list_groups, list_key_generations
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, list_drafts
 from lms_desktop.school.courses.embargo import embargo_id, embargo_secret, mask_key
-from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
@@ -53,7 +55,7 @@ from lms_desktop.school.records import (
     record_label,
 )
 from lms_desktop.school.schema import AttachedBlob, derive_record_id
-from lms_desktop.trust.item_encryption import generate_item_key, wrap_item_key
+from lms_desktop.trust.item_encryption import generate_item_key
 
 MAX_CONTENT_BYTES = 60_000
 
@@ -98,7 +100,7 @@ async def save_record(  # noqa: PLR0913
 
     Raises:
         InvalidInputError: The content is too large.
-        CannotDecryptError: The student should read it but has never signed in, or its draft is unavailable.
+        CannotDecryptError: The student has to sign in before it can be saved, or its draft is unavailable.
         UpdateRequiredError: The current version has an unknown format.
         FeatureUnavailableError: The content is newer than the school's rules version.
         CommandRejectedError: The type's policy does not allow it.
@@ -199,8 +201,10 @@ async def prepare_save(  # noqa: PLR0913
     readers = content.POLICY.readers
     staff = staff or await session.decryptor.staff_recipient(course, student)
     reader = None
-    if release or readers is Readers.STUDENT:
+    if readers is Readers.STUDENT:
         reader = await session.decryptor.student_recipient(student)
+    elif release:
+        reader = await release_recipient(session, student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
     if readers is Readers.OTHER_COURSE:
         other = content.reading_course(slot)
@@ -222,10 +226,7 @@ async def prepare_save(  # noqa: PLR0913
             replaces,
             item,
             _attached_blob(content),
-            tuple(
-                GroupItemKey(group, WrappedKey(recipient.key, wrap_item_key(key, recipient.public, context)))
-                for group, recipient in groups.items()
-            ),
+            tuple(GroupItemKey(group, recipient.wrap(key, context)) for group, recipient in groups.items()),
             disclosed_key if readers is Readers.EVERYONE else None,
             linked_blobs,
             linked_bytes,
@@ -397,7 +398,9 @@ async def release_records(
     requires: tuple[int, ...] = (),
     wait_s: float | None = None,
 ) -> list[WriteResult]:
-    """Let students read versions of one course's records. Those who have never signed in are skipped.
+    """Let students read versions of one course's records.
+
+    Before rules version 3, students who have never signed in are skipped.
 
     Args:
         students: Who gets every row. By default, each row goes to the student whom it is about.
@@ -446,14 +449,14 @@ async def list_due_with_grades(
 async def wrap_for_students(
     session: Session, shares: Sequence[tuple[RecordRow, int]]
 ) -> tuple[SharedKey, ...]:
-    """Wrap the key of each (version, student) pair, skipping students who have no keys."""
+    """Wrap the key of each (version, student) pair, skipping students who have no `release_recipient`."""
     keys = []
     for row, student in shares:
         item_key = await session.decryptor.item_key_as_staff(row, row.type)
         with suppress(CannotDecryptError):
-            reader = await session.decryptor.student_recipient(student)
-            wrapped = wrap_item_key(item_key, reader.public, encryption_context(row, row.type))
-            keys.append(SharedKey(row.item, student, WrappedKey(reader.key, wrapped)))
+            reader = await release_recipient(session, student)
+            wrapped_key = reader.wrap(item_key, encryption_context(row, row.type))
+            keys.append(SharedKey(row.item, student, wrapped_key))
     return tuple(keys)
 
 

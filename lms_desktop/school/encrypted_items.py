@@ -6,7 +6,7 @@ people, groups (their teaching assistants) or `EVERYONE`. An item's ``student`` 
 """
 
 from collections.abc import Sequence
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Final
 
 from msgspec.structs import astuple
 
@@ -18,6 +18,7 @@ from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
     EraseFunction,
+    active_rules_version,
     column_eraser,
     execute_for_entries,
     insert,
@@ -72,6 +73,22 @@ class WrappedKey(Record):
 
     key: Number
     ciphertext: WrappedKeyBytes
+
+    @property
+    def is_deferred(self) -> bool:
+        """Whether this is `DEFERRED_KEY`. Only the generation counts, because a purge erases the rest."""
+        return self.key == DEFERRED_KEY.key
+
+
+DEFERRED_KEY: Final = WrappedKey(limits.MAX_NUMBER, b"\x01")
+"""Takes the place of the student's wrapped key in a release to a student who has never signed in.
+
+It contains no secret. Its generation is one that nobody reaches, so earlier rules versions reject it.
+"""
+DEFERRED_KEYS_SINCE: Final = 3
+"""The rules version that introduced `DEFERRED_KEY`."""
+NO_KEYS: Final = 0
+"""A person's key generation before their first sign-in."""
 
 
 def _without_ciphertext(wrapped_key: WrappedKey) -> WrappedKey:
@@ -154,18 +171,29 @@ def join_item(item: str, recipient: str = "ei.student") -> str:
     )
 
 
-def validate_student_wrapped_key(db: Database, student: int, wrapped_key: WrappedKey) -> None:
-    """Reject the command if the key is wrapped for a key generation that the student never had."""
+def validate_student_wrapped_key(
+    db: Database, student: int, wrapped_key: WrappedKey, *, may_defer: bool = False
+) -> None:
+    """Reject the command if the key is wrapped for a key generation that the student never had.
+
+    Args:
+        may_defer: Also accept `DEFERRED_KEY`. The student may have keys by now, because they can sign in
+            while the command is queued.
+    """
+    if may_defer and wrapped_key.is_deferred and active_rules_version(db) >= DEFERRED_KEYS_SINCE:
+        return
     row = db.execute("SELECT key FROM school_people WHERE person = ?", (student,)).fetchone()
     require(row is not None and wrapped_key.key <= row[0], Outcome.WRONG_KEY)
 
 
-def validate_encrypted_item(db: Database, course: int, student: int, item: EncryptedItem) -> None:
+def validate_encrypted_item(
+    db: Database, course: int, student: int, item: EncryptedItem, *, may_defer: bool = False
+) -> None:
     """Reject the command unless the item is wrapped for key generations that exist.
 
     An older generation, or any group of the course, is accepted because the author may have been offline. The
     queries in `rewrap` find such items. Unless `student` is 0, an item that was written before that student's
-    data was erased is rejected.
+    data was erased is rejected. `may_defer` is as for `validate_student_wrapped_key`.
     """
     require_written_after_erasure(db, student, item.erasure_stamp)
     if item.group is None:
@@ -175,7 +203,7 @@ def validate_encrypted_item(db: Database, course: int, student: int, item: Encry
         row = db.execute(sql, (item.group, course)).fetchone()
     require(row is not None and item.staff.key <= row[0], Outcome.WRONG_GENERATION)
     if item.student is not None:
-        validate_student_wrapped_key(db, student, item.student)
+        validate_student_wrapped_key(db, student, item.student, may_defer=may_defer)
 
 
 def require_new_item(db: Database, ctx: CommandContext) -> int:
@@ -219,7 +247,20 @@ def store_item(  # noqa: PLR0913
         ciphertext=content.ciphertext,
     )
     if content.student is not None:
-        set_recipient(db, item, student, content.student)
+        release_item(db, item, student, content.student)
+
+
+def release_item(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
+    """Like `set_recipient`, for a validated key that may be `DEFERRED_KEY`.
+
+    A deferred key is stored under the generation `NO_KEYS`. The student's first sign-in makes it stale, just
+    as a reset would, and so staff apps rewrap it. It never replaces a key that the student already has.
+    """
+    sql = "SELECT 1 FROM school_item_recipients WHERE item = ? AND recipient = ?"
+    if not wrapped_key.is_deferred:
+        set_recipient(db, item, recipient, wrapped_key)
+    elif db.execute(sql, (item, recipient)).fetchone() is None:
+        set_recipient(db, item, recipient, WrappedKey(NO_KEYS, DEFERRED_KEY.ciphertext))
 
 
 def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
@@ -282,7 +323,8 @@ class EncryptedRow(Row):
         assignment: 0 if the item belongs to the whole course.
         staff_key: The generation of the `staff_group` key, or of the course key, that unwraps
             `staff_wrapped_key`.
-        student_key: The generation of the student's key that unwraps `student_wrapped_key`.
+        student_key: The generation of the student's key that unwraps `student_wrapped_key`. It is `NO_KEYS`
+            if the item was released with a deferred key, and None if it has not been released.
     """
 
     course: int

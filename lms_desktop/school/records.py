@@ -40,6 +40,7 @@ from lms_desktop.school.encrypted_items import (
     discard_item,
     erase_items,
     join_item,
+    release_item,
     require_new_item,
     set_recipient,
     store_item,
@@ -513,7 +514,8 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
         require(content.student is None or policy.is_releasable, Outcome.FOR_STAFF_ONLY)
     require(content.group is None or policy.per_student, Outcome.FOR_STAFF_ONLY)
     require((command.disclosed_key is not None) == (policy.readers is Readers.EVERYONE), Outcome.WRONG_KEY)
-    validate_encrypted_item(db, command.course, command.student or 0, content)
+    may_defer = policy.is_releasable and policy.per_student
+    validate_encrypted_item(db, command.course, command.student or 0, content, may_defer=may_defer)
     if policy.readers is Readers.OTHER_COURSE:
         other = RECORD_TYPES[command.type].allowed_reading_course(db, command.address)
         require([key.group for key in command.groups] == [other], Outcome.WRONG_KEY)
@@ -680,12 +682,12 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
             if policy.writers is Writers.INSTRUCTORS:
                 require_staff(db, command.course, ctx)
             require_ever_enrolled(db, command.course, key.recipient)
-            validate_student_wrapped_key(db, key.recipient, key.wrapped_key)
+            validate_student_wrapped_key(db, key.recipient, key.wrapped_key, may_defer=True)
         changes |= policy.changes
         shared.append((key, policy.is_releasable))
     _check_requirements(db, command, [key for key, _is_released in shared])
     for key, is_released in shared:
-        set_recipient(db, key.item, key.recipient, key.wrapped_key)
+        release_item(db, key.item, key.recipient, key.wrapped_key)
         db.execute(
             "UPDATE school_records SET is_released = ?, released_at = coalesce(released_at, ?) "
             "WHERE item = ?",
@@ -733,7 +735,7 @@ class RecordRow(EncryptedRow):
     Attributes:
         item: The version's ID.
         conflicting: It replaced a colleague's version that its author had not seen.
-        is_released: At least one student has its key.
+        is_released: It has been released to at least one student.
         released_at: When the version was first released to a student.
     """
 

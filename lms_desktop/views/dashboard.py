@@ -418,7 +418,8 @@ class StudentDashboard(DashboardPage):
                 Card(label(_("My progress"), "section"), *map(self._build_progress, progress), gap=14)
             )
         pending = overview.pending_rewraps
-        self.fill_columns(main, side, [Banner(pending_rewrap_text(pending), "warning")] if pending else [])
+        notice = pending_rewrap_text(pending, self.session.person.key)
+        self.fill_columns(main, side, [Banner(notice, "warning")] if pending else [])
 
     def _build_due_cards(self, due: Sequence[SubmissionStatusRow]) -> list[QWidget]:
         now = now_ms()

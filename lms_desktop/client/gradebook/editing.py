@@ -26,6 +26,9 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.records import load_records, release_records, save_record
+from lms_desktop.client.release_keys import (
+    member_recipient,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
@@ -297,7 +300,8 @@ async def release_manual_grades(
         students: Release only theirs. By default, everyone's.
 
     Returns:
-        The number released, and the names of the students who were skipped because they have no keys yet.
+        The number released, and the names of the students who were skipped. Before rules version 3, those are
+        the students who have never signed in.
     """
     members = {
         member.person: member
@@ -309,6 +313,7 @@ async def release_manual_grades(
     drafts = [
         record.row for record in records if not record.row.is_released and record.row.student in members
     ]
-    ready = [row for row in drafts if members[row.student].encryption]
+    skipped = [row.student for row in drafts if member_recipient(session, members[row.student]) is None]
+    ready = [row for row in drafts if row.student not in skipped]
     await release_records(session, ready)
-    return len(ready), [members[row.student].name for row in drafts if not members[row.student].encryption]
+    return len(ready), [members[student].name for student in skipped]

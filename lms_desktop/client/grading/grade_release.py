@@ -2,7 +2,8 @@
 
 `preview_release` decides which grades are ready, and gives a reason for each one that is withheld. After
 staff have reviewed the preview, `release_grades` encrypts each grade's key to its student's public key. The
-grade itself is not rewritten, so the student reads exactly the draft that was previewed.
+grade itself is not rewritten, so the student reads exactly the draft that was previewed. A student who
+has never signed in gets the key later (`client.release_keys`).
 """
 
 import dataclasses
@@ -19,7 +20,6 @@ from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.grading.grading_list import (
     GradingList,
     GradingRow,
-    list_members_with_keys,
     rubric_withhold_reason,
     would_remove_points,
 )
@@ -27,17 +27,20 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.script_release import find_stray_annotations
 from lms_desktop.client.grading.script_status import count_unassigned_pages
+from lms_desktop.client.release_keys import (
+    can_defer_keys,
+    member_recipient,
+)
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow
-from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.grading.grades import GradeRelease, GradeWrappedKey, list_assignment_grades
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.submission_status import list_gradebook_statuses
-from lms_desktop.trust.item_encryption import wrap_item_key
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,12 +68,15 @@ class ReleasePreview:
     Attributes:
         shows_answers_early: Results include a quiz's answer key, and some students can still take it.
         unassigned_pages: How many scanned pages have no student yet.
+        needs_update: A grade is withheld only because its student has never signed in, and the school's
+            rules version cannot defer their key.
     """
 
     assignment: int
     lines: tuple[ReleaseLine, ...]
     shows_answers_early: bool = False
     unassigned_pages: int = 0
+    needs_update: bool = False
 
     def only_for(self, students: Collection[int]) -> "ReleasePreview":
         """Return a copy of this preview that releases only the grades of `students`."""
@@ -112,8 +118,12 @@ async def preview_release(
     is_online = (await session.status()).quorum
     scripts = {row.student: row.script for row in grading_list.rows}
     strays = await find_stray_annotations(session, grading_list.row, scripts)
+    needs_update = False
     for row in grading_list.rows:
         reason = _withhold_reason(row)
+        if not (reason or row.has_signed_in or can_defer_keys(session)):
+            reason = _("has not signed in yet")
+            needs_update = True
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
             reason = _("offline: work may have arrived")
         if session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}:
@@ -131,6 +141,7 @@ async def preview_release(
         tuple(lines),
         _shows_answers_early(grading_list, await session.now_ms()),
         await count_unassigned_pages(session, grading_list.row),
+        needs_update,
     )
 
 
@@ -221,19 +232,20 @@ async def _wrap_grade_keys(
 ) -> tuple[GradeWrappedKey, ...]:
     rows = await session.query(list_assignment_grades, assignment.assignment)
     grades = {row.grade: row for row in rows}
-    members = {row.person: row for row in await list_members_with_keys(session, assignment.course)}
+    members = await session.query(list_members, assignment.course, former=True)
+    recipients = {member.person: member_recipient(session, member) for member in members}
     arrived = await _find_arrivals(session, assignment.assignment, students)
     wrapped_keys = []
     for student in students:
         grade = grades.get(student.grade or 0)
-        member = members.get(student.student)
-        if grade is None or member is None or member.encryption is None or student.student in arrived:
+        recipient = recipients.get(student.student)
+        if grade is None or recipient is None or student.student in arrived:
             raise CommandRejectedError(
                 Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=student.name
             )
         item_key = await session.decryptor.item_key_as_staff(grade, GRADE)
-        wrapped_key = wrap_item_key(item_key, member.encryption, encryption_context(grade, GRADE))
-        wrapped_keys.append(GradeWrappedKey(grade.grade, WrappedKey(member.key, wrapped_key)))
+        wrapped_key = recipient.wrap(item_key, encryption_context(grade, GRADE))
+        wrapped_keys.append(GradeWrappedKey(grade.grade, wrapped_key))
     return tuple(wrapped_keys)
 
 
@@ -286,6 +298,4 @@ def _withhold_reason(row: GradingRow) -> str:  # noqa: C901  # a flat list of re
         return _("points above the maximum")
     if row.exempt:
         return _("exempt")
-    if not row.has_signed_in:
-        return _("has not signed in yet")
     return ""

@@ -47,7 +47,7 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_
 from lms_desktop.client.submissions.statuses import awaits_marks, grade_result
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile
-from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
+from lms_desktop.school.courses.courses import CourseRow, list_members
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.queries import IdFilter
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
@@ -68,8 +68,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         other_grader_row: The row of `saved_grade`, if another grader wrote it.
         autosaved: A newer draft that exists only on this computer.
         released_grade: The grade that the student sees.
-        has_signed_in: Whether the student has ever signed in. Their keys are created at the first sign-in,
-            so no grade can be released to them before it.
+        has_signed_in: Whether the student has ever signed in.
         missing_files: Required files that the submission lacks.
         is_rescored: A rubric edit or another grader's scores changed `saved_grade` as it was loaded, and
             `save_rescored_drafts` has not yet written the result to the ledger.
@@ -311,7 +310,7 @@ async def load_grading_list(
     only = None if students is None else tuple(students)
     statuses, versions = await _load_work(session, assignment, only, tuple(former))
     grades = await _load_stored_grades(session, row, statuses)
-    members = await list_members_with_keys(session, row.course, only)
+    members = await session.query(list_members, row.course, only, former=True)
     uncommitted = await session.uncommitted_ids()
     files = await _load_submitted_files(session, row, statuses, versions, previous)
     rubric = await load_rubric(session, course=row.course, assignment=assignment)
@@ -323,7 +322,7 @@ async def load_grading_list(
         versions=versions,
         grades=grades,
         autosaves=await _load_autosaves(session, assignment, statuses, uncommitted),
-        signed_in={member.person for member in members},
+        signed_in={member.person for member in members if member.encryption is not None},
         missing_files=files.missing,
         rubric=rubric,
         concurrent_scores=concurrent,
@@ -625,9 +624,3 @@ def rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
     if grade.points is None and any(score.selection for score in grade.scores):
         return _("rubric incomplete")
     return ""
-
-
-async def list_members_with_keys(session: Session, course: int, only: IdFilter = None) -> list[MemberRow]:
-    """Return the current and former members of a course who have signed in, and so have a public key."""
-    members = await session.query(list_members, course, only, former=True)
-    return [member for member in members if member.encryption is not None]

@@ -21,16 +21,18 @@ from lms_desktop.client.grading.grade_drafts import (
     validate_grade,
 )
 from lms_desktop.client.grading.grading_list import GradingRow, rubric_withhold_reason, would_remove_points
+from lms_desktop.client.release_keys import (
+    release_recipient,
+)
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeRelease,
     GradeWrappedKey,
     list_released_grade_history,
 )
-from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
+from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key
 
 
 async def regrade(
@@ -90,7 +92,7 @@ async def _send_regrade(
         raise InvalidInputError(
             _("This student has no grade to update."), location=row.name, hint=_("Enter a grade first.")
         )
-    student = await session.decryptor.student_recipient(row.student)
+    student = await release_recipient(session, row.student)
     label = _("Updated grade for {name}").format(name=row.name)
     released = await session.query(list_released_grade_history, assignment, row.student)
     if released and all(grade.grade != replaces for grade in released):
@@ -98,10 +100,8 @@ async def _send_regrade(
         item_key = generate_item_key()
         draft = await send_draft(session, row, content, replaces, autosaved, item_key)
         command_id = (draft.item.author, draft.item.client_session, draft.item.seq)
-        wrapped_key = wrap_item_key(
-            item_key, student.public, EncryptionContext(GRADE, course, assignment, *command_id)
-        )
-        wrapped_keys = (GradeWrappedKey(draft.record_id, WrappedKey(student.key, wrapped_key)),)
+        wrapped_key = student.wrap(item_key, EncryptionContext(GRADE, course, assignment, *command_id))
+        wrapped_keys = (GradeWrappedKey(draft.record_id, wrapped_key),)
         return await session.send(GradeRelease(assignment, wrapped_keys), label=label)
     edited_at = await session.edit_time()
     choice = row.choice_for(content)

@@ -7,10 +7,13 @@ course's own staff issued the invitation. Any instructor can enrol and re-invite
 impersonate them; in that case the course's staff must approve first. The keys of their workspaces and typed
 answers, which are not in the log, are handed over on the same conditions.
 
+**First sign-ins.** What staff released before a student had any keys is wrapped for their first key in the
+same way, and on the same conditions.
+
 **Teaching assistants.** A student's items are not encrypted to their group if the student joined it later, or
 if the author's machine had not seen the change yet.
 
-Extensions and exemptions are rewritten in both cases, because only staff know whom they concern. For the same
+Extensions and exemptions are rewritten in all cases, because only staff know whom they concern. For the same
 reason, the staff's apps purge them after an administrator erases a person's content.
 
 **Discussions.** Each run also distributes topic keys (`client.discussions.sharing`).

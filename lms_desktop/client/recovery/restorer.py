@@ -27,6 +27,9 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.records import prepare_save, wrap_for_students
 from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, load_lost_changes, walk_values
+from lms_desktop.client.release_keys import (
+    release_recipient,
+)
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
@@ -44,7 +47,6 @@ from lms_desktop.school.courses.drafts import (
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.discussions.listing import list_unshared_versions
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostApprove, TopicPostEdit
-from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -64,7 +66,6 @@ from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, g
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, remap_ids
 from lms_desktop.school.submissions.submissions import SubmissionAccept, list_assignment_submissions
-from lms_desktop.trust.item_encryption import wrap_item_key
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
 _StudentItem = GradeDraft | GradeCorrect | ThreadCreate | StaffThreadCreate | ThreadPost
@@ -285,11 +286,16 @@ class _Restorer:
         """Encrypt a grade or post for the current keys of its student and their staff."""
         decryptor = self._session.decryptor
         course, assignment, student = await self._locate(command, command_id.author)
+        reader = None
+        if isinstance(command, GradeCorrect):
+            reader = await release_recipient(self._session, student)
+        elif command.content.student is not None:
+            reader = await decryptor.student_recipient(student)
         content = encrypt_item(
             plaintext,
             command_id.context(plaintext.TYPE, course, assignment),
             staff=await decryptor.staff_recipient(course, student),
-            student=None if command.content.student is None else await decryptor.student_recipient(student),
+            student=reader,
         )
         return replace(command, content=content)
 
@@ -377,16 +383,10 @@ class _Restorer:
         wrapped_keys = []
         for row in rows:
             if row.released is None:
-                reader = await session.decryptor.student_recipient(row.student)
+                reader = await release_recipient(session, row.student)
                 key = await session.decryptor.item_key_as_staff(row, GRADE)
-                wrapped_keys.append(
-                    GradeWrappedKey(
-                        row.grade,
-                        WrappedKey(
-                            reader.key, wrap_item_key(key, reader.public, encryption_context(row, GRADE))
-                        ),
-                    )
-                )
+                wrapped_key = reader.wrap(key, encryption_context(row, GRADE))
+                wrapped_keys.append(GradeWrappedKey(row.grade, wrapped_key))
         release = replace(command, grades=tuple(wrapped_keys))
         if len(rows) == len(grade_ids):
             return release if wrapped_keys else Void()

@@ -19,6 +19,9 @@ from lms_desktop.client.records import (
     save_record,
     upload_blob,
 )
+from lms_desktop.client.release_keys import (
+    member_recipient,
+)
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
 from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.client.report_cards.pdf import render_card
@@ -113,13 +116,16 @@ async def save_cards(session: Session, signed: SignedCards, folder: Path) -> lis
 
 
 async def release_cards(session: Session, sheet: CardSheet, signed: SignedCards) -> list[str]:
-    """Let each student see their card, and return the names of those who have never signed in."""
+    """Let each student see their card, and return the names of those who were skipped.
+
+    Before rules version 3, students who have never signed in are skipped.
+    """
     members = await session.query(list_members, sheet.course.course, former=True)
-    without_keys = {member.person for member in members if not member.key}
+    skipped = {member.person for member in members if member_recipient(session, member) is None}
     await release_records(
         session, [record.row for _line, record in signed.cards if not record.row.is_released]
     )
-    return [line.tutee.name for line, _record in signed.cards if line.student in without_keys]
+    return [line.tutee.name for line, _record in signed.cards if line.student in skipped]
 
 
 async def withdraw_cards(session: Session, sheet: CardSheet, lines: Sequence[CardLine]) -> None:

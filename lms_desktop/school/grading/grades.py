@@ -19,8 +19,8 @@ from lms_desktop.school.encrypted_items import (
     WrappedKey,
     erase_items,
     join_item,
+    release_item,
     require_new_item,
-    set_recipient,
     store_item,
     validate_encrypted_item,
     validate_student_wrapped_key,
@@ -180,7 +180,7 @@ def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: Comma
         UNION ALL SELECT 1 FROM school_topic_posts WHERE post = ?1 AND assignment = ?2 AND author = ?3"""
     for submission in {command.submission, command.declined} - {None}:
         require_row(db, Outcome.UNKNOWN_SUBMISSION, sql, (submission, assignment.number, command.student))
-    validate_encrypted_item(db, assignment.course, command.student, command.content)
+    validate_encrypted_item(db, assignment.course, command.student, command.content, may_defer=True)
     return assignment
 
 
@@ -290,10 +290,10 @@ def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContex
         require(released is None, Outcome.ALREADY_RELEASED)
         current = get_current_records(db, assignment.number, student).grade
         require(item.grade == current, Outcome.NOT_CURRENT)
-        validate_student_wrapped_key(db, student, item.wrapped_key)
+        validate_student_wrapped_key(db, student, item.wrapped_key, may_defer=True)
         students.append(student)
     for item, student in zip(command.grades, students, strict=True):
-        set_recipient(db, item.grade, student, item.wrapped_key)
+        release_item(db, item.grade, student, item.wrapped_key)
         db.execute("UPDATE school_grades SET released = ? WHERE grade = ?", (ctx.timestamp, item.grade))
         set_current_record(db, assignment.number, student, "released", item.grade)
     return assignment.rule_result(

@@ -1,6 +1,7 @@
 """Rewrapping item keys after a student gets new keys or moves to another group.
 
 To rewrap is to encrypt an item's existing key for a new public key. The item's ciphertext does not change.
+An item that was released before the student's first sign-in counts as wrapped for an old key.
 """
 
 from typing import Annotated
@@ -10,7 +11,7 @@ import msgspec
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_staff
-from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, set_recipient
+from lms_desktop.school.encrypted_items import NO_KEYS, EncryptedRow, WrappedKey, set_recipient
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -36,7 +37,7 @@ class ItemWrappedKey(Record):
 
 
 class StudentRewrap(Command):
-    """Atomically rewrap a person's item keys for their current key after a passphrase reset (course staff).
+    """Atomically rewrap item keys for a person's current key after a reset or first sign-in (course staff).
 
     Items that are already wrapped for that key are unchanged.
     """
@@ -78,7 +79,7 @@ def _require_item(db: Database, item: int, person: int, course: int) -> tuple[Ch
     sql = """
         SELECT i.type, i.student, r.key FROM school_items i
         LEFT JOIN school_item_recipients r ON r.item = i.item AND r.recipient = :person
-        WHERE i.item = :item AND i.course = :course AND (i.student = :person OR r.key)"""
+        WHERE i.item = :item AND i.course = :course AND (i.student = :person OR r.key NOT NULL)"""
     params = {"item": item, "person": person, "course": course}
     item_type, student, key = require_row(db, Outcome.UNKNOWN_ITEM, sql, params)
     if item_type in RECORD_TYPES:
@@ -272,6 +273,8 @@ def list_grouped_students(db: Database, course: int) -> list[GroupedStudentRow]:
     return fetch_rows(GroupedStudentRow, db.execute(_GROUPED, {"course": course}))
 
 
+_MAY_HAVE_STALE_ITEMS = f"""(p.key > 1 OR EXISTS (
+    SELECT 1 FROM school_item_recipients w WHERE w.recipient = p.person AND w.key = {NO_KEYS}))"""
 _KEY_HOLDERS = f"""
 SELECT p.person AS student, p.name, (SELECT count(*) {_stale_sql(":course", "p.person", "p.key")}) AS items,
     p.key, v.author AS inviter, a.name AS inviter_name, v.timestamp AS invited,
@@ -285,7 +288,8 @@ JOIN school_invitations v ON v.invitation = (
     SELECT max(i.invitation) FROM school_invitations i
     WHERE i.person = p.person AND i.state = {InvitationState.USED:d})
 JOIN school_people a ON a.person = v.author
-WHERE p.key > 1 OR p.person IN (SELECT value FROM json_each(:others)) ORDER BY p.name, p.person
+WHERE {_MAY_HAVE_STALE_ITEMS} OR p.person IN (SELECT value FROM json_each(:others))
+ORDER BY p.name, p.person
 """
 
 
@@ -309,7 +313,7 @@ FROM school_people p
 JOIN school_enrolments e ON e.student = p.person
 JOIN school_courses k ON k.course = e.course
 JOIN school_revisions c ON c.revision = k.revision
-WHERE p.person = :student AND p.key > 1 ORDER BY c.title, e.course
+WHERE p.person = :student AND {_MAY_HAVE_STALE_ITEMS} ORDER BY c.title, e.course
 """
 _STAFF = """
 SELECT p.name FROM school_staff s

@@ -33,6 +33,9 @@ from lms_desktop.client.gradebook.settings import delete_manual_column, save_man
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
+from lms_desktop.client.release_keys import (
+    describe_skipped,
+)
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
@@ -222,8 +225,7 @@ class ColumnReleaseDialog(Dialog):
         )
         text = ngettext("{n} grade released", "{n} grades released", count).format(n=count)
         if skipped:
-            hint = _("Not signed in yet: {names}. Release again after their first sign-in.")
-            self.messages.warning(text, hint=hint.format(names=summarize_names(skipped)))
+            self.messages.warning(text, hint=describe_skipped(skipped))
         else:
             self.messages.success(text)
 

@@ -17,6 +17,9 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.gradebook.reports import merge_reports
 from lms_desktop.client.records import read_blob
+from lms_desktop.client.release_keys import (
+    describe_skipped,
+)
 from lms_desktop.client.report_cards import class_cards, signing
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
 from lms_desktop.client.report_cards.wording import describe_card_changes, format_attendance, format_grade
@@ -346,8 +349,7 @@ class ReportCardsPage(Page):
             n = len(signed.cards) - len(unreleased)
             text = ngettext("{n} report card released", "{n} report cards released", n).format(n=n)
             if unreleased:
-                hint = _("Release again for {names} after their first sign-in.")
-                self.messages.warning(text, hint=hint.format(names=summarize_names(unreleased)))
+                self.messages.warning(text, hint=describe_skipped(unreleased))
             else:
                 self.messages.success(text)
 

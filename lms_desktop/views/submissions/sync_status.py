@@ -331,20 +331,33 @@ class PendingRewrapBanner(Banner):
         self._tasks.start(self._load(), key="awaited")
 
     async def _load(self) -> None:
-        self.set_message(pending_rewrap_text(await list_pending_rewraps(self._context.session)), "warning")
+        session = self._context.session
+        pending = await list_pending_rewraps(session)
+        self.set_message(pending_rewrap_text(pending, session.person.key), "warning")
 
 
-def pending_rewrap_text(courses: Sequence[PendingRewrapRow]) -> str:
-    """Say how many items await rewrapping and who can do it. Empty if there are none."""
+def pending_rewrap_text(courses: Sequence[PendingRewrapRow], key_generation: int) -> str:
+    """Say how many items await rewrapping and who can do it. Empty if there are none.
+
+    Args:
+        key_generation: The generation of the student's keys, which is 1 unless they have been reset.
+    """
     if not courses:
         return ""
     items = sum(course.items for course in courses)
     people = list(dict.fromkeys(name for course in courses for name in course.staff))
-    summary = ngettext(
-        "Your account was reset. You can work as usual, but {n} earlier item is not available yet.",
-        "Your account was reset. You can work as usual, but {n} earlier items are not available yet.",
-        items,
-    ).format(n=items)
+    if key_generation == 1:
+        summary = ngettext(
+            "You can work as usual, but {n} item from before your first sign-in is not available yet.",
+            "You can work as usual, but {n} items from before your first sign-in are not available yet.",
+            items,
+        ).format(n=items)
+    else:
+        summary = ngettext(
+            "Your account was reset. You can work as usual, but {n} earlier item is not available yet.",
+            "Your account was reset. You can work as usual, but {n} earlier items are not available yet.",
+            items,
+        ).format(n=items)
     if not people:
         return summary + " " + _("The course no longer has an instructor. Contact an administrator.")
     names = ", ".join(people[:MAX_NAMES_SHOWN])

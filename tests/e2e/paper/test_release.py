@@ -167,10 +167,10 @@ async def test_a_student_without_keys_gets_their_script_once_they_sign_in(room: 
     script = await give_script(room.teacher, course=room.course, assignment=room.assignment, student=ada)
     await script_grading.annotate(room.teacher, room.assignment, ada, script.pages[0].id, "Welcome")
     await room.grade(student=ada)
-    assert (await room.preview()).release_count == 0
+    await room.release()
 
     classroom.students.append(await classroom.school.first_sign_in(classroom.school.nodes[0], invitation))
-    await room.release()
+    await Rewrapper(room.teacher).run()
     assert await room.visible(2) == ([page.id for page in script.pages], ["Welcome"])
 
 

@@ -109,6 +109,7 @@ from tests.support.course_items import add_material, archive_assignment, archive
 from tests.support.devices import grant_device
 from tests.support.discussions import topic_content
 from tests.support.exams import EXAM, write_essay
+from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.orphans import abandoned_history
 from tests.support.piles import RUN, add_scans, print_copies, read_as
 from tests.support.polling import eventually
@@ -116,6 +117,7 @@ from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
 from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.returned_scripts import release_grade
 from tests.support.script_grading import annotate
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
@@ -161,6 +163,7 @@ class Story:
         await self._weigh_terms()
         await self._sign_report_cards()
         await self._reset_keys()
+        await self._grade_newcomer()
         await self._end_year()
         await self._manage_computers()
 
@@ -593,6 +596,20 @@ class Story:
         for approval in await rewrapper.pending_approvals():
             await rewrapper.approve(approval)
         await rewrapper.run()
+
+    async def _grade_newcomer(self) -> InvitedStudent:
+        """Zuri has never signed in, so the keys of her grade and her override are deferred."""
+        zuri = await enrol_newcomer(self.admin, self.course)
+        await release_grade(self.staff, self.ids["essay"], zuri.id, 1600)
+        await records.save_record(
+            self.staff,
+            FinalOverride(8500),
+            course=self.course,
+            student=zuri.id,
+            slot=FINAL_OVERRIDE,
+            release=True,
+        )
+        return zuri
 
     async def _take_quiz_with_extra_time(self) -> None:
         """Mia's number is right only in the course's locale. Her extra time changes afterwards."""

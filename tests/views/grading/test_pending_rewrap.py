@@ -15,7 +15,7 @@ def test_notice_names_each_instructor_once() -> None:
         PendingRewrapRow(1, "Algorithms", 3, ("Omar Haddad", "Lea Brun")),
         PendingRewrapRow(2, "Biology", 1, ("Omar Haddad",)),
     )
-    text = pending_rewrap_text(courses)
+    text = pending_rewrap_text(courses, 2)
     assert "You can work as usual" in text
     assert "4 earlier items" in text
     assert text.count("Omar Haddad") == 1
@@ -24,10 +24,10 @@ def test_notice_names_each_instructor_once() -> None:
 
 def test_notice_handles_many_or_no_instructors() -> None:
     many = PendingRewrapRow(1, "Algorithms", 1, tuple(f"Person {number}" for number in range(9)))
-    assert "Person 2 and others" in pending_rewrap_text((many,))
-    assert "1 earlier item is not available" in pending_rewrap_text((many,))
-    assert "Contact an administrator" in pending_rewrap_text((PendingRewrapRow(1, "Algorithms", 2, ()),))
-    assert pending_rewrap_text(()) == ""
+    assert "Person 2 and others" in pending_rewrap_text((many,), 2)
+    assert "1 earlier item is not available" in pending_rewrap_text((many,), 2)
+    assert "Contact an administrator" in pending_rewrap_text((PendingRewrapRow(1, "Algorithms", 2, ()),), 2)
+    assert pending_rewrap_text((), 2) == ""
 
 
 @pytest.mark.parametrize(

@@ -72,6 +72,7 @@ from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.response_sources import AttemptSource
 from lms_desktop.client.grading.resubmission import return_for_resubmission
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
 from lms_desktop.client.paper.scripts import save_script
 from lms_desktop.client.quizzes import proctoring, publishing, timing
@@ -97,6 +98,7 @@ from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
+from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.polling import eventually
 from tests.support.quiz_scripts import decide, scan_script
 from tests.support.report_cards import add_tutor_group
@@ -196,6 +198,7 @@ class SchoolYear(RuleBasedStateMachine):
         self.ids = {name: session.person.number for name, session in self.students.items()}
         self.courses: list[Course] = []
         self._touched: set[int] = set()
+        self._newcomer: InvitedStudent | None = None
         self._tutor_group = 0
         self._issued: dict[tuple[int, int], dict[str, checks.Snapshot]] = {}  # by course and term
         self._documented: dict[tuple[int, str], oracle.View] = {}
@@ -238,6 +241,8 @@ class SchoolYear(RuleBasedStateMachine):
         for course in (course for course in self.courses if everything or course.id in touched):
             book = await checks.check_gradebook(self.staff, course.id, course.model)
             for line in book.lines:
+                if line.username not in self.students:
+                    continue  # Before her first sign-in, only staff see her grades.
                 student, view = self.students[line.username], course.model.view(line.username)
                 if not line.former:
                     await checks.check_student(student, course.id, view)
@@ -898,6 +903,29 @@ class SchoolYear(RuleBasedStateMachine):
             course.model.term_overrides.pop((term, student), None)
             if percent is not None:
                 course.model.term_overrides[term, student] = 100 * percent
+
+    # A student who has never signed in
+
+    @rule(title=st.sampled_from(["essay", "oral"]), percent=PERCENTS, release=st.booleans())
+    def grade_newcomer(self, title: str, percent: int, release: bool = False) -> None:
+        """The first time, Zuri joins Mia's course without signing in."""
+        if self._newcomer is None:
+            course = self._course_of("mia")
+            self._newcomer = self.run(enrol_newcomer(self.room.admin, course.id))
+            self.ids["zuri"] = self._newcomer.id
+            course.model.enrol("zuri")
+        self.grade("zuri", title, percent, release)
+
+    @rule()
+    @blocking
+    async def sign_in_newcomer(self) -> None:
+        """From now on, what she sees is checked too."""
+        if self._newcomer is None or "zuri" in self.students:
+            return
+        school = self.room.school
+        self.students["zuri"] = await school.first_sign_in(school.nodes[0], self._newcomer.invitation)
+        await Rewrapper(self.staff).run()
+        self._touched.add(self._course_of("zuri").id)
 
     # Classes
 

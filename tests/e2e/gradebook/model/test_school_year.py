@@ -65,6 +65,19 @@ def test_release_to_one_student_leaves_the_other_drafts(state: SchoolYear) -> No
     state.check(everything=True)
 
 
+def test_grades_count_before_a_first_sign_in_and_are_readable_after_it(state: SchoolYear) -> None:
+    state.start(Scheme(missing_as_zero=True), terms=CALENDARS[0])
+    state.grade_newcomer("essay", 80, release=True)
+    state.grade_newcomer("oral", 90, release=True)
+    state.grade_newcomer("essay", 33)
+    state.scan_test("zuri", "ba", release=True)
+    state.override_term("zuri", "T1", 55)
+    state.wait(2)
+    state.check(everything=True)
+    state.sign_in_newcomer()
+    state.check(everything=True)
+
+
 def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba")
     state.take_quiz("mia", "a?", release=True)

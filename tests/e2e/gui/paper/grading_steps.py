@@ -3,6 +3,8 @@
 from PySide6.QtCore import QPointF
 
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from tests.e2e.gui.paper import scanning
 from tests.e2e.gui.paper.questions import ESSAY_POINTS
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
@@ -107,35 +109,38 @@ async def release_grades(story: PaperStory) -> None:
     await story.photograph("before-release", mia)
     omar = await story.sit_down("omar")
     await omar.click("grading.release")
-    await omar.wait_for_text("28 will be released now, 2 skipped.")
+    await omar.wait_for_text("29 will be released now, 1 skipped.")
     lines = read_table(await omar.find("release.lines"))
     skipped = {name: reason for name, _grade, state, reason, _feedback in lines if state == "Skipped"}
-    assert skipped == {ABSENT: "absent", NEVER_SIGNED_IN: "has not signed in yet"}
+    assert skipped == {ABSENT: "absent"}
     await story.photograph("release", omar)
     await omar.confirm("release")
-    await _check_grades(story, without=(ABSENT, NEVER_SIGNED_IN))
+    await _check_grades(story)
 
 
-async def release_to_the_newcomer(story: PaperStory) -> None:
-    """The student who had never signed in does so, and gets his grade too."""
+async def sign_in_the_newcomer(story: PaperStory) -> None:
+    """The student who had never signed in does so, and the teacher's app gives him the key to his grade."""
     noah = await story.school.first_sign_in(story.school.node("A"), story.unused_invitation)
-    noah.sign_out()
     omar = await story.sit_down("omar")
-    await omar.click("grading.release")
-    await omar.wait_for_text("1 will be released now")
-    await omar.confirm("release")
-    await _check_grades(story, without=(ABSENT,))
+
+    async def has_his_keys() -> bool:
+        return not await list_pending_rewraps(noah)
+
+    await eventually(has_his_keys)
+    (grade,) = await load_own_grades(noah)
+    assert grade.content.points == total_of(story.sheets, NEVER_SIGNED_IN)
+    noah.sign_out()
     await omar.open_item(COURSE, TITLE)
     for tab in ("Students", "Results"):
         await omar.open_tab("coursework.tab_bar", tab)
         await story.photograph(tab.lower(), omar)
 
 
-async def _check_grades(story: PaperStory, *, without: tuple[str, ...]) -> None:
+async def _check_grades(story: PaperStory) -> None:
     omar = await story.sit_down("omar")
     rows = (await load_grading_list(omar.session, assignment=story.assignment)).rows
     released = {row.name: row.released_grade.points for row in rows if row.released_grade}
-    names = [person.name for person in CLASS if person.name not in without]
+    names = [person.name for person in CLASS if person.name != ABSENT]
     expected = {name: total_of(story.sheets, name) for name in names}
     assert released == expected, released.items() ^ expected.items()
 
@@ -145,5 +150,5 @@ STEPS = (
     grade_written_answers,
     annotate_scripts,
     release_grades,
-    release_to_the_newcomer,
+    sign_in_the_newcomer,
 )
