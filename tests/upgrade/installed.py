@@ -35,7 +35,7 @@ async def assert_school_is_updated(school: DemoSchool, golden: GoldenSchool) -> 
     room = await enter(school, golden)
     await wait_for_current_rules(room)
     sequel = await Sequel.open(room, golden)
-    await sequel.total_old_work_by_term()
+    await sequel.grade_before_first_sign_in()
     await wait_until_in_step([node])
 
 

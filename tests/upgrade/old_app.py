@@ -10,36 +10,20 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
-from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.coursework.posting import PostTarget, post_to_course
-from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.machines.setup import join_school
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, start_attempt
-from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson, DemoSchool, wait_for_voters
-from lms_desktop.school.courses.materials import Material
-from lms_desktop.school.deadlines import NO_DUE_DATE
-from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import create_classroom
-from tests.support.exams import EXAM, open_exam, write_essay
+from tests.support.exams import open_exam, write_essay
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS
-from tests.support.rubrics import RUBRIC
 from tests.support.timeouts import WAIT_S
 from tests.upgrade.golden.release import GoldenSchool, observe
 from tests.upgrade.golden.story import Story
-
-UNTAKEN_QUIZ = 7
-POSTED_PAGE = 8
-"""Both are plan IDs."""
 
 
 class _ClusterStory(Story):
@@ -47,19 +31,9 @@ class _ClusterStory(Story):
         """Keep the nodes and their addresses."""
 
     async def prepare_lessons(self) -> None:
-        """Leave an open exam, an untaken quiz, a page in two courses and a draft with a rubric."""
+        """Leave an open exam."""
         staff = self.staff
         self.ids["open exam"] = (await open_exam(staff, self.course, (self.mia, self.yusuf))).assignment
-        bank = ItemBank(staff, self.course)
-        (question,), _sent = await bank.add([ITEMS["true_false"]])
-        quiz = QuizDraft("Untaken", due=NO_DUE_DATE, plan=QuizPlan((FixedQuestion(question),), EXAM))
-        await publish_quiz_draft(bank, UNTAKEN_QUIZ, quiz)
-        page = Material("Light", text="It bneds.")
-        await drafts.publish(staff, course=self.course, content=page, place=Placement(POSTED_PAGE))
-        target = PostTarget(self.ids["next course"])
-        await post_to_course(staff, course=self.course, item=POSTED_PAGE, target=target)
-        (draft,) = await drafts.list_drafts(staff, course=self.course)
-        await save_rubric(staff, course=self.course, assignment=draft.number, rubric=RUBRIC)
 
     async def summarise(self) -> tuple[list[DemoPerson], GoldenSchool]:
         people = self.room.school.people

@@ -21,10 +21,9 @@ from tests.upgrade.old_app import App
 P = ParamSpec("P")
 T = TypeVar("T")
 
-COMMIT: Final = "43ee79cd"
-PREVIOUS_VERSION: Final = "0.1.0"
-PREVIOUS_RULES: Final = 1
-DROPPED_DEPENDENCIES: Final = ("latex2mathml", "ziamath")
+COMMIT: Final = "dcd75fdd"
+PREVIOUS_VERSION: Final = "0.2.0"
+PREVIOUS_RULES: Final = 2
 BUILD_FOLDER: Final = ROOT / "build" / f"release-{COMMIT}"
 
 
@@ -55,14 +54,13 @@ def build_installers(command: str) -> list[Path]:
 
 
 def check_out(folder: Path) -> Release:
-    """Unpack `COMMIT` with its own tests, and install beside it the packages that only it needs."""
+    """Unpack `COMMIT` with its own tests."""
     _unpack(folder)
+    # MathJax is downloaded at set-up, so it is not in the history.
+    shutil.copytree(ROOT / "resources" / "mathjax", folder / "resources" / "mathjax")
     shutil.copy(Path(__file__).with_name("old_app.py"), folder / "tests" / "upgrade")
-    for arguments in (
-        ("pip", "install", "-q", "--target", ".", "-c", "packaging/constraints.txt", *DROPPED_DEPENDENCIES),
-        ("compileall", "-q", "lms_desktop"),
-    ):
-        subprocess.run((sys.executable, "-m", *arguments), cwd=folder, env=environment(folder), check=True)
+    command = (sys.executable, "-m", "compileall", "-q", "lms_desktop")
+    subprocess.run(command, cwd=folder, env=environment(folder), check=True)
     return Release.from_source(folder)
 
 

@@ -5,12 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.errors import FeatureUnavailableError, NodeRequestError
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.machines.updates import load_update_progress, upgrade_rules_version
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.release_keys import can_defer_keys
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
@@ -21,7 +22,6 @@ from tests.support.guest_machines import wipe
 from tests.support.returned_scripts import wait_for_sync
 from tests.support.shell import IMPORT, Shell
 from tests.support.templates import Template, Templates
-from tests.support.terms import define_terms
 from tests.upgrade.golden.opening import assert_exports
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.lab import Writes, wait_until_held_back_by, wait_until_in_step, wait_until_outdated
@@ -79,8 +79,7 @@ async def update_during_an_exam(school: DemoSchool, golden: GoldenSchool, previo
             for node in (second, last):
                 await asyncio.gather(mia.call(App.save), yusuf.save())
                 assert (await load_update_progress(room.admin)).rules_version == PREVIOUS_RULES
-                with pytest.raises(FeatureUnavailableError):
-                    await define_terms(room.admin)
+                assert not can_defer_keys(room.instructor)
                 with pytest.raises(NodeRequestError, match="storage computers first"):
                     await upgrade_rules_version(room.admin)
                 await update(node)
