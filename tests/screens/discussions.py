@@ -28,6 +28,7 @@ async def _debate(omar: Session, mia: Session, yusuf: Session, course: int) -> i
 
     post = (await topics.write_post(mia, assignment=topic, text="Yes.")).record_id
     await topics.edit_post(mia, assignment=topic, post=post, text=OPINION)
+    await approve_all()
     await topics.write_post(
         yusuf, assignment=topic, text="You only say that because you are lazy.", parent=post
     )

@@ -1,6 +1,7 @@
 """Grades count for a student who has never signed in, and she can read them after her first sign-in."""
 
 import asyncio
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -18,17 +19,21 @@ from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from tests.e2e.lab import Classroom, read_single_file, sign_in
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
+from tests.support.backups import back_up
 from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.orphans import abandoned_history, grading_row
 from tests.support.polling import eventually
@@ -136,6 +141,32 @@ async def test_releases_are_restored_after_a_recovery_and_can_be_erased(
     await erasure.erase(admin, entries=content.own, reason="Request", person=zuri.id)
     assert await her_total(classroom, staff) is None
     assert not await list_pending_rewraps(await redeem(classroom, zuri.invitation))
+
+
+@async_test
+async def test_she_can_first_sign_in_after_a_backup_is_restored(
+    classroom: Classroom, zuri: InvitedStudent, tmp_path: Path
+) -> None:
+    school = classroom.school
+    await release_grade(classroom.instructor, classroom.assignment, zuri.id, 1600)
+    share = tmp_path / "share"
+    share.mkdir()
+    await back_up(classroom.admin, share)
+    school.nodes[0].kill()
+    (node,) = create_demo_nodes(tmp_path, ("new",), command=school.nodes[0].command)
+    with closing(node):
+        await node.restart()
+        await restore_school(
+            node.link,
+            backup=max(share.glob("*/*.list")),
+            recovery_key=read_recovery_key(school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=classroom.passphrase("ines"),
+            on_progress=lambda done, total: None,
+        )
+        student = await school.first_sign_in(node, zuri.invitation)
+        await Rewrapper(await sign_in(school, "omar", node)).run()
+        assert await her_total(classroom, student) == 8000
 
 
 @async_test
