@@ -11,7 +11,7 @@ from tests.views.course_page import open_tab
 
 
 @pytest.fixture
-def old_school(monkeypatch: pytest.MonkeyPatch) -> None:
+def old_school(school: object, monkeypatch: pytest.MonkeyPatch) -> None:
     """Every app sees rules version 1, as while some computer has not been updated."""
     version = property(lambda _session: 1, lambda _session, _value: None)
     monkeypatch.setattr(Session, "rules_version", version, raising=False)
