@@ -239,7 +239,9 @@ async def check_attendance_and_attention(omar: Session) -> None:
     report = await AttentionTracker(omar).update()
     concerns = {student.name: student.courses[0].concerns for student in report.students}
     reasons = {name: (each.overdue, each.absent, bool(each.fall)) for name, each in concerns.items()}
+    assert concerns["Jonas Lie"].failing is not None
     assert reasons == {
+        "Jonas Lie": (0, 0, False),
         "Emil Johansen": (1, 4, False),
         "Anders Solberg": (0, 3, False),
         "Wei Zhang": (0, 0, True),
