@@ -113,7 +113,7 @@ def test_staff_lists_follow_scripts_and_absence_makes_no_grade(open_app, tmp_pat
     assert {row.student: row.saved_grade.points for row in rows if row.saved_grade} == {absent: 0}
     (row,) = [row for row in rows if row.student == scanned]
     omar.run(save_grade_draft(session, assignment=test, row=row, points=700, feedback=""))
-    wait_for_states("draft_grade", "absent", "no_script")
+    wait_for_states("draft", "draft", "no_script")
 
     omar.run(give_script(session, course=home, assignment=test, student=absent))  # They sat it later.
     wait_for_states("draft_grade", "script_changed", "no_script")
