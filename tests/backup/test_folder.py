@@ -110,7 +110,8 @@ def test_pruning_removes_old_backups_and_unreferenced_parts(tmp_path: Path) -> N
     assert len(remaining) == 2
     named = {part.hash.hex() for listing in remaining for part in folders.read_index(listing.path).parts}
     assert {path.name for path in parts_in(tmp_path)} == named
-    assert [folders.verify_backup(listing.path, check_progress) for listing in remaining]
+    for listing in remaining:
+        folders.verify_backup(listing.path, check_progress)  # raises if pruning removed one of its parts
 
 
 def test_temporarily_unreadable_backup_keeps_its_parts(tmp_path: Path) -> None:

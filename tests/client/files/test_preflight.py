@@ -171,8 +171,13 @@ def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pyte
             return super().call(request)
 
     monkeypatch.setattr(preflight, "LimitedProcess", CrashingProcess)
-    results = asyncio.run(preflight.inspect_all([pdfs.sample(tmp_path, f"{n}.pdf") for n in range(4)]))
-    assert [isinstance(result, InvalidFileError) or result.pages for result in results] == [1, True, 1, 1]
+    names = ["0.pdf", "1.pdf", "2.pdf", "3.pdf"]
+    results = asyncio.run(preflight.inspect_all([pdfs.sample(tmp_path, name) for name in names]))
+    failed = [
+        name for name, result in zip(names, results, strict=True) if isinstance(result, InvalidFileError)
+    ]
+    assert failed == ["1.pdf"]
+    assert [result.pages for result in results if not isinstance(result, InvalidFileError)] == [1, 1, 1]
 
 
 def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:

@@ -46,6 +46,18 @@ async def test_a_shuffled_pile_counts_only_once_its_problems_are_resolved(room: 
 
 
 @async_test
+async def test_choosing_a_scan_keeps_another_students_page_with_the_same_code(room: PaperRoom) -> None:
+    """Yusuf wrote on a photocopy of Mia's page."""
+    await room.print()
+    pile, (chosen, rescanned, photocopy) = await room.scan(read_as(1, 1), read_as(1, 1), read_as(1, 1))
+    pile = await arranging.assign_pages(room.teacher, pile, [photocopy], room.yusuf)
+    pile = await arranging.choose_scan(room.teacher, pile, chosen)
+    assert page_ids(pile, room.mia) == [chosen]
+    assert page_ids(pile, room.yusuf) == [photocopy]
+    assert [page.id for page in pile.discarded] == [rescanned]
+
+
+@async_test
 async def test_pages_without_codes_are_split_assigned_and_stay_editable(room: PaperRoom) -> None:
     teacher = room.teacher
     pile, pages = await room.scan(None, None, None, None)

@@ -510,3 +510,19 @@ def test_cards_lost_in_a_disaster_recovery_are_restored_with_their_numbers(class
         assert (await checking.check_file(mia.query, file)).verdict is CardVerdict.GENUINE
 
     play(classroom, scenario)
+
+
+def test_a_card_stays_genuine_when_the_next_terms_card_is_signed(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        mia = classroom.students[0]
+        codes = []
+        for term in year.terms[:2]:
+            await issue_all(
+                classroom.instructor, classroom.course, term, {mia: ReportText("", "Works hard.")}
+            )
+            mias_card, _yusufs_card = await release_all(year.tom, year.group, term)
+            codes.append(mias_card.code)
+        verdicts = [(await checking.check_code(mia.query, code)).verdict for code in codes]
+        assert verdicts == [CardVerdict.GENUINE, CardVerdict.GENUINE]
+
+    play(classroom, scenario)

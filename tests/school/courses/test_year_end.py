@@ -1,5 +1,6 @@
 """What the end of a school year would leave unfinished."""
 
+from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.year_end import list_ending_courses
 from tests.school.world import Classroom
 
@@ -19,3 +20,11 @@ def test_year_end_counts_first_and_later_drafts_but_not_released_grades(classroo
     assert drafts() == 0
     world.draft_grade(staff, essay, classroom.ann, replaces=grade)
     assert drafts() == 1
+
+
+def test_year_end_ignores_the_draft_grades_of_an_archived_assignment(classroom: Classroom) -> None:
+    world = classroom.world
+    world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    world.accept(classroom.instructor, AssignmentArchive(classroom.assignment, True))
+    (course,) = list_ending_courses(world.db)
+    assert course.drafts == 0
