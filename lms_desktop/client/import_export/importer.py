@@ -452,6 +452,19 @@ class CourseImport:
         source = _settings(self._model.scheme.without_terms())
         return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
 
+    def _published_quizzes(self, stable_ids: Mapping[int, int]) -> set[int]:
+        """Return the stable IDs of the quizzes from earlier imports that have been published or scheduled.
+
+        Publishing gives a quiz a stable ID in place of its plan ID, and stores no rule for that ID if the
+        quiz counts in the first category. The missing rule is then the teacher's choice, and must be kept.
+        """
+        imported = self._history.intersection(item.plan_id for item in self._model.items if item.quiz)
+        return {
+            stable_id
+            for plan_id, stable_id in stable_ids.items()
+            if plan_id in imported and stable_id != plan_id
+        }
+
     async def _merged_scheme(self) -> GradingScheme:
         """Return the course's grading scheme with the export's merged in.
 
@@ -472,6 +485,8 @@ class CourseImport:
         if not self._session.supports(scheme):
             scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
         ruled = {rule.item for rule in scheme.rules}
+        if not is_new:
+            ruled |= self._published_quizzes(ids)
         for rule in source.rules:
             if rule.item not in ids or ids[rule.item] in ruled or self._is_left_alone(rule.item):
                 continue
