@@ -1,6 +1,7 @@
 """One machine's copy of the latest-value store."""
 
 import asyncio
+import threading
 from pathlib import Path
 
 import pytest
@@ -80,7 +81,11 @@ def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str
 def test_request_during_shutdown_does_not_leave_the_database_open(tmp_path: Path) -> None:
     async def run() -> None:
         store = ValueStore(tmp_path, CLUSTER, lambda: 0, DEFAULT_QUOTA)
-        await asyncio.gather(store.close(), store.read(GetValues("test", 1, 0)))
+        requested = threading.Event()
+        store._worker.submit(requested.wait)  # keeps `close` from finishing before the request arrives
+        both = asyncio.gather(store.close(), store.read(GetValues("test", 1, 0)))
+        asyncio.get_running_loop().call_soon(requested.set)
+        await both
         assert store.contents() is None
 
     asyncio.run(run())
