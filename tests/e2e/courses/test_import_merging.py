@@ -2,6 +2,8 @@
 
 import asyncio
 from dataclasses import dataclass
+from itertools import chain, repeat
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -22,6 +24,7 @@ from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.courses.scheme import (
+    load_default_scheme,
     load_latest_scheme,
     load_scheme,
     save_item_rule,
@@ -43,10 +46,12 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.import_export.courses.model import CourseItem, CourseModel, CourseQuestion, Kind
+from lms_desktop.import_export.questions.conversion import content_key
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom
 from tests.e2e.laptop import add_laptop
@@ -147,6 +152,9 @@ async def test_an_empty_course_keeps_the_scheme_that_its_teacher_prepared(course
     assert replace(await course.scheme(), rules=()) == prepared
     assert await course.category_of(ESSAY) == own_essays
     assert await course.category_of(REPORT) == HOMEWORK
+    assert (
+        await load_rubric(course.teacher, course=course.id, assignment=await course.stable_id(REPORT)) is None
+    )
 
 
 @async_test
@@ -288,6 +296,16 @@ def test_an_offline_import_queues_nothing_that_could_overwrite_later_edits(class
             await TargetCourse(teacher, classroom.course).run_import(replace(REPORT, rubric=RUBRIC))
         assert not await teacher.pending()
 
+        # The quorum is lost just after the import starts, while the teacher's own rubric is still queued.
+        course = TargetCourse(teacher, classroom.course)
+        report = await course.stable_id(REPORT)
+        await save_rubric(teacher, course=course.id, assignment=report, rubric=LENIENT)
+        offline = await teacher.status()
+        statuses = chain([replace(offline, quorum=True)], repeat(offline))
+        with patch.object(teacher, "status", side_effect=statuses), pytest.raises(ImportInterruptedError):
+            await course.run_import(replace(REPORT, rubric=RUBRIC))
+        assert len(await teacher.pending()) == 1
+
     with add_laptop(classroom) as laptop:
         asyncio.run(scenario())
 
@@ -300,3 +318,42 @@ async def test_adding_to_a_colleagues_scheme_is_not_a_conflict(classroom: Classr
     (saved,) = await load_records(classroom.instructor, CourseScheme, course=classroom.course)
     assert saved.content.scheme.categories == (HOMEWORK, replace(ESSAYS, weight=0))
     assert not saved.row.conflicting
+
+
+@pytest.mark.parametrize("own", ["published exam", "unpublished practice"])
+@async_test
+async def test_practice_is_a_draft_if_it_shares_a_question_with(course: TargetCourse, own: str) -> None:
+    quiz = QUIZ if own == "published exam" else practice_quiz(1, FixedQuestion(0))
+    await course.run_import(quiz, questions=(QUESTION,), as_drafts=True)
+    if own == "published exam":
+        plan = await load_plan(course.teacher, course.id)
+        await publish_items(course.teacher, plan, plan.items)
+    practice = practice_quiz(2, FixedQuestion(0))
+    await course.run_import(practice, questions=(QUESTION,))
+    assert not (await course.find(practice)).record
+
+
+@async_test
+async def test_solutions_stay_linked_to_work_that_follows_them_in_the_export(course: TargetCourse) -> None:
+    solutions = replace(page(1, "Answers"), solves=REPORT.plan_id, draft_reason="It was hidden.")
+    await course.run_import(solutions, REPORT)
+    (draft,) = await drafts.list_drafts(course.teacher, course=course.id)
+    assert drafts.get_solved_assignment(draft.content) == await course.stable_id(REPORT)
+
+
+@async_test
+async def test_a_scheme_that_was_reset_stays_so_unless_deletions_are_restored(course: TargetCourse) -> None:
+    await course.run_import(ESSAY)
+    default = await load_default_scheme(course.teacher, course.id)
+    await course.save_scheme(default)
+    await course.run_import(ESSAY, restore_deleted=False)
+    assert await course.scheme() == default
+
+
+@async_test
+async def test_the_history_lists_each_key_once_in_its_released_format(course: TargetCourse) -> None:
+    """With other keys, an import would bring back the questions that were deleted before an update."""
+    for _ in range(2):
+        await course.run_import(REPORT, questions=(QUESTION,))
+    (history,) = await load_records(course.teacher, ImportHistory, course=course.id)
+    assert history.content.keys == (REPORT.plan_id, int.from_bytes(content_key(QUESTION)[:6]))
