@@ -381,6 +381,10 @@ class TutorChatPage(Page):
             self._on_change(index)
         self._update_controls()
 
+    def scroll_to_generated_text(self) -> None:
+        """Bring the last answer's generated text into view. Unconfirmed text lies below the quotes."""
+        self._scroll.anchor_to(self._cards[max(self._cards)].answer)
+
     def _on_change(self, index: int) -> None:
         state = self._chat.states[index]
         card = self._cards.get(index)

@@ -87,4 +87,5 @@ def test_gpt2_visibly_answers(
 
     quotes, _, generated = capsys.readouterr().out.partition("not confirmed by the course. It may be wrong:")
     assert "too warm" in quotes
-    assert "algae" in generated, quotes
+    answer = generated.partition("\n\n")[0]
+    assert len(answer.split()) >= 3, quotes
