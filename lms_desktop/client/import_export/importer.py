@@ -51,12 +51,13 @@ from lms_desktop.import_export.questions.conversion import content_key, fit_to_s
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
-from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.school.courses.assignments import SubmissionType, list_assignments
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.import_history import MAX_IMPORTED_KEYS, ImportHistory
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
@@ -465,11 +466,19 @@ class CourseImport:
             if plan_id in imported and stable_id != plan_id
         }
 
+    async def _graded_items(self) -> set[int]:
+        """Return the stable IDs of the course's assignments and quizzes that have a grade, even a draft."""
+        return {
+            row.stable_id
+            for row in await self._session.query(list_assignments, self._course)
+            if await self._session.query(list_assignment_grades, row.assignment)
+        }
+
     async def _merged_scheme(self) -> GradingScheme:
         """Return the course's grading scheme with the export's merged in.
 
         A new course adopts the export's scheme. Any other only gains rules for the imported items, and
-        categories of weight 0.
+        categories of weight 0. Work that has grades keeps counting as it does, so that no total changes.
         """
         source = self._model.scheme.without_terms()
         scheme = await load_scheme(self._session, self._course)
@@ -479,14 +488,15 @@ class CourseImport:
         )
         default = await load_default_scheme(self._session, self._course)
         is_repeat = any(self._is_left_alone(item.plan_id) for item in self._model.items)
-        is_new = scheme == default and not has_other_work and not is_repeat
+        graded = await self._graded_items()
+        is_new = scheme == default and not has_other_work and not is_repeat and not graded
         if is_new:
             scheme = self._source_settings(default)
         if not self._session.supports(scheme):
             scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
         ruled = {rule.item for rule in scheme.rules}
         if not is_new:
-            ruled |= self._published_quizzes(ids)
+            ruled |= graded | self._published_quizzes(ids)
         for rule in source.rules:
             if rule.item not in ids or ids[rule.item] in ruled or self._is_left_alone(rule.item):
                 continue

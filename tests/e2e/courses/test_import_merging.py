@@ -20,8 +20,8 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, R
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.client.bulk_publishing import delete_draft, publish_items
 from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.course import create_course
-from lms_desktop.client.courses.placement import move
+from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.courses.scheme import (
     load_default_scheme,
@@ -58,6 +58,7 @@ from tests.e2e.laptop import add_laptop
 from tests.support.async_tests import async_test
 from tests.support.course_imports import titles
 from tests.support.rubrics import LENIENT, RUBRIC
+from tests.support.script_grading import grade
 from tests.support.staff import add_co_teacher
 
 WORK = Assignment("Work", "", None, NO_DUE_DATE, "UTC", 2000)
@@ -155,6 +156,22 @@ async def test_an_empty_course_keeps_the_scheme_that_its_teacher_prepared(course
     assert (
         await load_rubric(course.teacher, course=course.id, assignment=await course.stable_id(REPORT)) is None
     )
+
+
+@async_test
+async def test_an_import_does_not_change_how_graded_work_counts(
+    course: TargetCourse, classroom: Classroom
+) -> None:
+    """The course has only the export's items and the default scheme, as a copy of an imported course can."""
+    student_id = classroom.students[0].person.number
+    await enrol(course.teacher, course=course.id, students=(student_id,))
+    await drafts.publish(
+        course.teacher, course=course.id, content=WORK, files=(), place=Placement(ESSAY.plan_id)
+    )
+    await grade(course.teacher, (await course.find(ESSAY)).record, student_id, 1800)
+    before = await course.scheme()
+    await course.run_import(ESSAY)
+    assert await course.scheme() == before
 
 
 @async_test
