@@ -29,8 +29,8 @@ from lms_desktop.assessment.text import item_html, item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.documents.preview.content import AttachedImage, Formula, Markup
 from lms_desktop.documents.preview.sanitizer import render_html
-from lms_desktop.documents.text.markup import parse_html
 from lms_desktop.import_export.questions.reader import QuestionFileError, read_questions
+from lms_desktop.text.html_parser import parse_html
 from lms_desktop.wire import Record
 
 KINDS = {
@@ -64,7 +64,7 @@ class Displayed:
                 lambda tag: escape(getattr(self.embeds[int(tag[1])], "text", "")),
                 markup.html,
             )
-        )
+        ).root
         self.text = squeeze(self.root.text_content())
 
 

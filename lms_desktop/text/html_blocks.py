@@ -6,10 +6,14 @@ from itertools import groupby
 from typing import Any, Final, Literal, NamedTuple
 from urllib.parse import quote, unquote
 
-import lxml.html
 from lxml import etree
 
 from lms_desktop.i18n import _
+from lms_desktop.text.html_parser import parse_html
+from lms_desktop.text.html_policy import (
+    BLOCK_TAGS,
+    describe_cut,
+)
 from lms_desktop.text.html_styles import Css, StyleSheet, TextStyle, is_coloured, is_shaded, pixels
 from lms_desktop.text.markdown import TEX
 from lms_desktop.text.mathjax_output import read_mathjax
@@ -19,11 +23,6 @@ from lms_desktop.text.symbol_fonts import decode_symbols
 UrlHook = Callable[[str], str | None]
 """Returns the URL to write instead of one in the source, or None if its target is not available."""
 
-_MAX_DEPTH: Final = 100
-_BLOCK: Final = re.compile(
-    r"p|div|pre|blockquote|center|d[dlt]|h[1-6]|li|[ou]l|table|t[dhr]|(fig)?caption|figure|section|article"
-    r"|aside|header|footer|main|nav|address|details|summary|form|fieldset|legend"
-)
 _NOT_DISPLAYED: Final = frozenset({"title", "style", "template", "noscript", "xml", "rp"})
 _REDUNDANT_CLASS: Final = re.compile(
     r"(?<!\S)(screenreader-only|hidden-readable|sr-only|accesshide|MathJax_Preview)(?!\S)"
@@ -74,28 +73,27 @@ class HtmlReader:
         self._find_image = image
         self._find_link = link
         self._styles = StyleSheet("")
-        self._depth = 0
         self.notes: list[str] = []
 
     def read(self, html: str) -> tuple[Block, ...]:
         html = re.sub(
             r"(?i)</?(html|head|body)\b[^<>]*>|[\0-\x08\x0b\x0c\x0e-\x1f\ufeff\ufffe\uffff]", "", html
         )
-        root = _parse(html)
+        document = parse_html(f"<body>{html}")
+        if document.is_cut:
+            self.notes.append(describe_cut())
+        elif document.is_flattened:
+            self.notes.append(_("Formatting that is nested too deeply was removed."))
+        root = document.root
         self._styles = StyleSheet("".join(root.xpath("//style/text()")))
         if "mso-list" in html:
             _rebuild_word_lists(root)
         return _blocks(self._content(root, TextStyle()))
 
     def _content(self, element: Any, style: TextStyle) -> list[Block | Span]:
-        if self._depth > _MAX_DEPTH:
-            self.notes.append(_("Content that is nested too deeply was left out."))
-            return []
-        self._depth += 1
         nodes: list[Block | Span] = [*_text(element.text, style)]
         for child in element:
             nodes += (*self._element(child, style), *_text(child.tail, style))
-        self._depth -= 1
         return nodes
 
     def _element(self, element: Any, style: TextStyle) -> Iterable[Block | Span]:
@@ -126,9 +124,9 @@ class HtmlReader:
             nodes = [_overline(leaves(nodes))]
         if tag == "q":
             return [*_text("“", style), *nodes, *_text("”", style)]
-        if tag == "pre" or (_BLOCK.fullmatch(tag) and _is_code(element, css, style)):
+        if tag == "pre" or (tag in BLOCK_TAGS and _is_code(element, css, style)):
             return _code(element, nodes)
-        return self._block(element, css, nodes) if _BLOCK.fullmatch(tag) or tag == "hr" else nodes
+        return self._block(element, css, nodes) if tag in BLOCK_TAGS else nodes
 
     def _is_hidden(self, element: Any, css: Css) -> bool:
         if element.tag in _NOT_DISPLAYED or _REDUNDANT_CLASS.search(element.get("class", "")):
@@ -229,11 +227,6 @@ class HtmlReader:
         return _encode_url(target or "")
 
 
-def _parse(html: str) -> Any:
-    parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True, huge_tree=True)
-    return lxml.html.document_fromstring(f"<body>{html}".encode(errors="replace"), parser)
-
-
 def _describe_url(url: str) -> str:
     """Shorten a URL for a note. A file of a Moodle or Canvas course is named by its path."""
     if file := re.match(r"(?:@@PLUGINFILE@@|\$IMS.CC.FILEBASE\$)/(.+)", unquote(url.partition("?")[0])):
@@ -288,7 +281,7 @@ def _typeset_formula(element: Any) -> Span | None:
         if formula := _formula(source):
             return formula
     mathml = element.get("data-mathml") or read_mathjax(element)
-    if (source := _parse(mathml).find(".//math")) is None:
+    if (source := parse_html(mathml).root.find(".//math")) is None:
         raise UnsupportedFormulaError
     return _formula(source)
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 from base64 import b32decode, b32encode
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from functools import cache, partial
 from html import escape, unescape
 from string import ascii_lowercase
@@ -64,7 +64,6 @@ _MATHML: Final = re.compile(r"<math[\s>].{1,20000}?</math>", re.DOTALL)
 _OPERATOR: Final = re.compile(r"(?<=[A-Za-z0-9)\]²³])\*\*?(?=-?[A-Za-z0-9(])")
 _DUNDER: Final = re.compile(r"__[a-z_]{2,30}__")
 _HIDDEN_DIV: Final = re.compile(r":{3,} *(?:\{[^}]*\.)?(notes|hidden)(?![\w-])")
-_HIDING_STYLE: Final = re.compile(r"display\s*:\s*none|visibility\s*:\s*hidden", re.IGNORECASE)
 _INDENT: Final = re.compile(r"\n([ \t]+)")
 _FORMATTING_TAG: Final = re.compile(
     r"<!--|</?(a|b|big|br|center|code|del|details|div|em|font|h[1-6]|hr|i|img|ins|kbd|li|mark|[ou]l|p|pre|s"
@@ -103,16 +102,6 @@ def has_unrendered_text(text: str) -> bool:
     environment: dict[str, Any] = {}
     tokens = _parser(False, True).parse(text if re.search(r"\]:|```|~~~", text) else "", environment)
     return bool(environment.get("references")) or any(len(token.info.split()) > 1 for token in tokens)
-
-
-def is_hidden_element(tag: str, attributes: Mapping[str, str]) -> bool:
-    """Return whether an HTML element's own attributes hide it, in a browser or in reveal.js slides."""
-    return (
-        "hidden" in attributes
-        or attributes.get("data-visibility") == "hidden"
-        or (tag == "aside" and "notes" in attributes.get("class", "").split())
-        or bool(_HIDING_STYLE.search(attributes.get("style", "")))
-    )
 
 
 def escape_markdown(text: str, *, is_label: bool = False) -> str:

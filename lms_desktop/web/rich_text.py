@@ -5,6 +5,7 @@ The tree is built from scratch with allow-listed tags and attributes, and the br
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from html.parser import HTMLParser
 from typing import Final
@@ -12,12 +13,22 @@ from xml.etree import ElementTree
 
 from lms_desktop.assessment.text import item_html
 from lms_desktop.i18n import _
+from lms_desktop.text.html_policy import (
+    ALLOWED_TAGS,
+    MEDIA_TAGS,
+    VOID_TAGS,
+    DepthLimiter,
+    EndTag,
+    StartTag,
+    Token,
+    allowed_attributes,
+    is_displayed,
+)
 from lms_desktop.text.markdown import (
     IMAGE_URL,
     ITEM_URL,
     TEX,
     content_to_html,
-    is_hidden_element,
     markdown_to_html,
     read_tex,
 )
@@ -28,28 +39,13 @@ from lms_desktop.web.formulas import math_element
 
 MAX_CHARS: Final = 200_000
 MAX_ELEMENTS: Final = 10_000
-MAX_DEPTH: Final = 40
 
-_HTML: Final = re.compile(
-    r"b|blockquote|br|caption|code|d[dlt]|del|details|div|em|figcaption|figure|hr|i|ins|kbd|li|mark|[ou]l|p|s"
-    r"|small|strong|su[bp]|summary|t(body|head|foot|[dhr])|u"
-)
-_DROPPED: Final = re.compile(r"annotation(-xml)?|head|noscript|script|style|template|title")
-_OMITTED: Final = re.compile(r"audio|canvas|iframe|object|svg|video")
-_VOID: Final = re.compile(r"area|base|br|col|embed|hr|img|input|link|meta|source|track|wbr")
 _CLOSES: Final = {
     "li": ("li",),
     "p": ("p",),
     "td": ("td", "th"),
     "th": ("td", "th"),
     "tr": ("td", "th", "tr"),
-}
-_ATTRIBUTES: Final = {
-    "align": "left|center|right",
-    "colspan": "[12]?[0-9]",
-    "rowspan": "[0-9]{1,2}",
-    "start": "[0-9]{1,9}",
-    "type": "[1aAiI]",
 }
 _EXTERNAL_URL: Final = re.compile(r"(https?://|mailto:)\S{1,2000}", re.IGNORECASE)
 
@@ -119,39 +115,64 @@ def _render(html: str, length: int, course: int, files: str) -> Element:
 
 
 class _TreeParser(HTMLParser):
-    """Parses HTML into an unfiltered tree, and stops at `MAX_ELEMENTS` or `MAX_DEPTH`."""
+    """Parses HTML into an unfiltered tree of limited depth, and stops at `MAX_ELEMENTS`."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
-        self.root = Element("", {}, [])
-        self.is_full = False
-        self._open = [self.root]
+        self._limiter = DepthLimiter()
+        self._open: list[str] = []
+        self._open_counts: Counter[str] = Counter()
         self._count = 0
         self.feed(html.replace("<![", "<!-["))  # html.parser may raise on a marked section
         self.close()
+        if self.is_full:
+            self._limiter.discard_open_figure()
+        self.root = _build_tree(self._limiter.close())
+
+    @property
+    def is_full(self) -> bool:
+        return self._count > MAX_ELEMENTS
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        while self._open[-1].tag in _CLOSES.get(tag, ()):
-            self._open.pop()
         self._count += 1
-        self.is_full |= self._count > MAX_ELEMENTS or len(self._open) > MAX_DEPTH
         if self.is_full:
-            for unfinished in self._open:
-                if unfinished.tag == "math":  # a part of it would be another formula
-                    unfinished.children.clear()
-        else:
-            element = Element(tag, {name: value or "" for name, value in attrs}, [])
-            self._open[-1].children.append(element)
-            if not _VOID.fullmatch(tag):
-                self._open.append(element)
+            return
+        while self._open and self._open[-1] in _CLOSES.get(tag, ()):
+            self._close_innermost()
+        self._limiter.start(tag, {name: value or "" for name, value in attrs})
+        self._open.append(tag)
+        self._open_counts[tag] += 1
+        if tag in VOID_TAGS:
+            self._close_innermost()
 
     def handle_endtag(self, tag: str) -> None:
-        if depths := [depth for depth, element in enumerate(self._open) if depth and element.tag == tag]:
-            del self._open[depths[-1] :]
+        if self._open_counts[tag] and not self.is_full:
+            while self._open[-1] != tag:
+                self._close_innermost()
+            self._close_innermost()
 
     def handle_data(self, data: str) -> None:
         if not self.is_full:
-            self._open[-1].children.append(data)
+            self._limiter.data(data)
+
+    def _close_innermost(self) -> None:
+        tag = self._open.pop()
+        self._open_counts[tag] -= 1
+        self._limiter.end(tag)
+
+
+def _build_tree(tokens: Sequence[Token]) -> Element:
+    ancestors = [Element("", {}, [])]
+    for token in tokens:
+        if isinstance(token, StartTag):
+            element = Element(token.tag, dict(token.attributes), [])
+            ancestors[-1].children.append(element)
+            ancestors.append(element)
+        elif isinstance(token, EndTag):
+            ancestors.pop()
+        else:
+            ancestors[-1].children.append(token)
+    return ancestors[0]
 
 
 def _clean(node: Element | str, course: int, files: str) -> Content:
@@ -160,9 +181,9 @@ def _clean(node: Element | str, course: int, files: str) -> Content:
     tag = node.tag
     attrs = node.attrs
     classes = attrs.get("class", "").split()
-    if _DROPPED.fullmatch(tag) or is_hidden_element(tag, attrs) or "katex-html" in classes:
+    if not is_displayed(tag, attrs):
         return None
-    if _OMITTED.fullmatch(tag):
+    if tag in MEDIA_TAGS:
         return h("span.omitted", _("Embedded content is not shown."))
     if tag == "img":
         return _image(attrs, files)
@@ -185,13 +206,9 @@ def _rebuild(node: Element, children: Content, course: int) -> Content:
         return h(max(tag, "h2"), children)
     if tag in ("pre", "table"):
         return h("div.scroll", h(tag, children), tabindex=0)
-    if alignment := re.search(r"text-align:\s*(\w+)", attrs.get("style", "")):
-        attrs["align"] = alignment[1]
-    return h(tag, children, **_allowed(attrs)) if _HTML.fullmatch(tag) else children
-
-
-def _allowed(attrs: dict[str, str]) -> dict[str, str]:
-    return {k: v for k, v in attrs.items() if k in _ATTRIBUTES and re.fullmatch(_ATTRIBUTES[k], v)}
+    if tag == "center":
+        return h("div", children, align="center")
+    return h(ALLOWED_TAGS[tag], children, **allowed_attributes(attrs)) if tag in ALLOWED_TAGS else children
 
 
 def _image(attrs: dict[str, str], files: str) -> Element:

@@ -87,7 +87,7 @@ def test_meaning_is_kept(html: str, markdown: str) -> None:
             "Rot",
             "(de)",
         ),
-        pytest.param("a" + "<div>" * 150 + "b", "a", "nested", id="deep"),
+        pytest.param("a" + "<div>" * 150 + "b", "a\n\nb", "nested", id="deep"),
     ],
 )
 def test_losses_are_noted(html: str, markdown: str, note: str) -> None:

@@ -6,8 +6,8 @@ from xml.etree.ElementTree import Element
 
 from lms_desktop.documents.preview.content import Formula
 from lms_desktop.documents.preview.sanitizer import read_formula
-from lms_desktop.documents.text.markup import parse_html
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.mathjax import parse_tex
 from lms_desktop.text.mathml import FormulaError, parse_mathml
 
@@ -38,7 +38,7 @@ def formula_problems(html: str) -> Iterator[str]:
     """
     if "math" not in html:
         return
-    elements = parse_html(html).xpath("//math | //span[@class='math']")
+    elements = parse_html(html).root.xpath("//math | //span[@class='math']")
     for formula in dict.fromkeys(filter(None, map(read_formula, elements))):
         try:
             parse_formula(formula)

@@ -21,7 +21,14 @@ from lms_desktop.documents.preview.content import (
     OmittedContent,
     RichText,
 )
-from lms_desktop.documents.text.markup import is_hidden, parse_html, read_element
+from lms_desktop.documents.text.markup import is_hidden, read_element
+from lms_desktop.text.html_parser import parse_html
+from lms_desktop.text.html_policy import (
+    ALLOWED_TAGS,
+    MEDIA_TAGS,
+    allowed_attributes,
+    is_displayed,
+)
 from lms_desktop.text.markdown import IMAGE_URL, TEX, content_to_html, markdown_to_html, read_tex
 
 MAX_SOURCE_CHARS: Final = 5_000_000  # including embedded images
@@ -32,31 +39,17 @@ MAX_TABLE_DEPTH: Final = 3  # and nested tables take exponential time
 ImageDecoder = Callable[[str], Embed | None]
 """Decodes a `data:` or `attachment:` URL. Returns None if that fails."""
 
-_KEPT: Final = re.compile(
-    r"a|b|blockquote|br|center|code|d[dlt]|div|em|h[1-6r]|i|li|[ou]l|p|s|small|strong|su[bp]|table|t[dhr]|u"
-)
-_RENAMED: Final = {
-    **dict.fromkeys(("article", "aside", "details", "figure", "footer", "header", "nav", "section"), "div"),
+_QT_SUBSTITUTES: Final = {
+    **dict.fromkeys(("details", "figure"), "div"),
     **dict.fromkeys(("caption", "figcaption", "summary"), "p"),
-    **dict.fromkeys(("kbd", "samp", "tt"), "code"),
+    **dict.fromkeys(("tbody", "tfoot", "thead"), ""),
     "del": "s",
-    "strike": "s",
     "ins": "u",
+    "kbd": "code",
     "mark": "b",
-    "var": "i",
-    "cite": "i",
 }
-_INVISIBLE: Final = frozenset({"head", "title", "script", "style", "template", "noscript"})
-_INTERACTIVE: Final = frozenset({"audio", "canvas", "iframe", "object", "video"})
-_ATTRIBUTES: Final = {
-    "align": re.compile("left|center|right"),
-    "colspan": re.compile("[12]?[0-9]"),
-    "rowspan": re.compile("[0-9]{1,2}"),
-    "start": re.compile("[0-9]{1,9}"),
-    "type": re.compile("[1aAiI]"),
-    "href": re.compile("(https?://|mailto:|item:|#).{0,2000}", re.IGNORECASE),
-}
-_ALIGNMENT: Final = re.compile(r"text-align:\s*(\w+)")
+"""Replacements for allowed tags that Qt does not display as a browser does. "" keeps only the content."""
+_LINK: Final = re.compile("(https?://|mailto:|item:|#).{0,2000}", re.IGNORECASE)
 _PIXELS: Final = re.compile(r"([0-9]{1,4})(?:px)?")
 _LANGUAGE: Final = re.compile(r"language-\{?([\w+#.-]+)")
 _DATA_URL: Final = re.compile(r";base64,[\w+/=]+")
@@ -105,27 +98,27 @@ class _Sanitizer:
         self._elements_left = MAX_HTML_ELEMENTS
 
     def run(self, html: str) -> RichText:
-        output = self._element(parse_html(html)).strip()
-        return RichText((Markup(output, tuple(self._embeds)),), self._is_full)
+        document = parse_html(html)
+        output = self._element(document.root).strip()
+        return RichText((Markup(output, tuple(self._embeds)),), self._is_full or document.is_cut)
 
     @property
     def _is_full(self) -> bool:
         return self._chars_left < 0 or self._elements_left <= 0
 
     def _element(self, element: Any) -> str:
-        if self._is_full or element.tag in _INVISIBLE or is_hidden(element):
-            return ""
-        if "katex-html" in element.classes:  # repeats the MathML beside it
+        if self._is_full or not is_displayed(element.tag, element.attrib):
             return ""
         if (replacement := self._replace(element)) is not None:
             self._elements_left -= 1
             return replacement
-        tag = _RENAMED.get(element.tag, element.tag)
+        tag = ALLOWED_TAGS.get(element.tag, "")
+        tag = _QT_SUBSTITUTES.get(tag, tag)
         if tag in ("table", "tr", "td", "th") and (
             element.xpath("count(ancestor-or-self::table)") > MAX_TABLE_DEPTH
         ):
             tag = "div"
-        is_kept = bool(_KEPT.fullmatch(tag))
+        is_kept = bool(tag)
         self._elements_left -= is_kept
         caption = ""
         content = self._text(element.text, element)
@@ -159,7 +152,7 @@ class _Sanitizer:
             case "svg":
                 svg = _to_xml(element).replace(" viewbox=", " viewBox=")  # HTML ignores case
                 return self._image(f"data:image/svg+xml,{quote(svg)}", "")
-            case tag if tag in _INTERACTIVE:
+            case tag if tag in MEDIA_TAGS:
                 return self._embed(OmittedContent("interactive"))
         return None
 
@@ -206,15 +199,11 @@ class _Sanitizer:
 
 
 def _attributes(element: Any) -> str:
-    values = dict(element.attrib)
-    if alignment := _ALIGNMENT.search(values.get("style", "")):
-        values["align"] = alignment[1]
-    suffix = " style=\"-qt-list-number-suffix: ')'\"" if values.get("data-suffix") == ")" else ""
-    return suffix + "".join(
-        f' {name}="{escape(values[name])}"'
-        for name, pattern in _ATTRIBUTES.items()
-        if pattern.fullmatch(values.get(name, ""))
-    )
+    values = allowed_attributes(element.attrib)
+    if _LINK.fullmatch(element.get("href", "")):
+        values["href"] = element.get("href")
+    suffix = " style=\"-qt-list-number-suffix: ')'\"" if element.get("data-suffix") == ")" else ""
+    return suffix + "".join(f' {name}="{escape(value)}"' for name, value in values.items())
 
 
 def _to_xml(element: Any) -> str:

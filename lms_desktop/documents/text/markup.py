@@ -18,17 +18,18 @@ from lms_desktop.documents.text.layout import (
 )
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.text.csv_table import csv_reader
-from lms_desktop.text.markdown import is_hidden_element, markdown_to_html
+from lms_desktop.text.html_parser import parse_html
+from lms_desktop.text.html_policy import (
+    BLOCK_TAGS,
+    MEDIA_TAGS,
+    is_displayed,
+    is_hidden_element,
+)
+from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.mathml import split_scripts
 from lms_desktop.text.subtitles import Cue, is_subtitle, parse_cues
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
-_BLOCK: Final = re.compile(
-    r"p|div|h[1-6]|[uod]l|d[td]|blockquote|section|article|header|footer|aside|main|figcaption|summary|hr|tr|td|caption"
-)
-_NOT_TEXT: Final = re.compile(
-    r"head|title|script|style|template|noscript|svg|iframe|object|annotation(-xml)?"
-)
 _OBJECT_REPR: Final = re.compile(r"\[?<(Figure size .*|.* at 0x\w+|[\w.]+ object)>\]?")
 
 
@@ -81,7 +82,7 @@ def find_hidden_content(name: str, text: str) -> list[str]:
             elif cell["cell_type"] == "markdown":
                 kinds.update(find_hidden_content("cell.md", "".join(cell["source"])))
         return sorted(kinds)
-    root = parse_html(text if file_type(name) is FileType.HTML else markdown_to_html(text))
+    root = parse_html(text if file_type(name) is FileType.HTML else markdown_to_html(text)).root
     hidden = (element for element in root.iter("*") if is_hidden(element) and element.text_content().strip())
     return sorted({"notes" if "notes" in element.classes else "text" for element in hidden})
 
@@ -131,23 +132,15 @@ def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
                 yield code_block(text, is_output=True)
 
 
-def parse_html(html: str) -> Any:
-    """Return the root `lxml.html` element of a document or fragment, without comments."""
-    import lxml.html  # not available in a web browser, which imports this module
-
-    parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
-    return lxml.html.document_fromstring(f"{html}<p>".encode(errors="replace"), parser)  # never empty
-
-
 def is_hidden(element: Any) -> bool:
     """Apply `is_hidden_element` to an lxml element."""
     return is_hidden_element(element.tag, element.attrib)
 
 
 def _read_html(html: str) -> str:
-    root = parse_html(html)
+    root = parse_html(html).root
     for element in list(root.iterdescendants("*")):
-        if _NOT_TEXT.fullmatch(element.tag) or is_hidden(element):
+        if element.tag in MEDIA_TAGS or not is_displayed(element.tag, element.attrib):
             element.drop_tree()
     text = "\n".join(line.strip(" ") for line in read_element(root).split("\n"))
     return re.sub(r"\n{3,}", "\n\n", text).strip("\n")
@@ -230,7 +223,7 @@ def _format_element(element: Any, text: str) -> str:
         case "li":
             first = text.lstrip(" \n")
             return f"\n\n{element.get('marker', '•')} {text if first[:1].isspace() else first}\n\n"
-    return f"\n\n{text}\n\n" if _BLOCK.fullmatch(element.tag) else text
+    return f"\n\n{text}\n\n" if element.tag in BLOCK_TAGS else text
 
 
 def _collapse(text: str | None) -> str:

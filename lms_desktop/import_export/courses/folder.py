@@ -8,7 +8,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.documents.text.markup import parse_html
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.builder import build_model, require_item_limit
@@ -25,6 +24,7 @@ from lms_desktop.import_export.courses.model import (
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import QUESTION_XML, natural_order, read_text, url_path
 from lms_desktop.import_export.questions.reader import read_questions
+from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
 
@@ -100,7 +100,7 @@ def _remove_dependent_files(entries: dict[str, SourceItem], course: SourceCourse
         for file in entry.files[1:]:
             entries.pop(file.member, None)
         for html, resolve in entry.html:
-            for image in map(resolve, parse_html(html).xpath("//img/@src")):
+            for image in map(resolve, parse_html(html).root.xpath("//img/@src")):
                 if isinstance(image, SourceFile) and image.member in entries:
                     del entries[image.member]
                     course.files.append(image)

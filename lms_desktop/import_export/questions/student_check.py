@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from string import ascii_lowercase
 from typing import Final
 
-import lxml.html
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import QuizItem
@@ -14,6 +13,7 @@ from lms_desktop.assessment.types.base import ChoiceBody, InvalidItemError
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
 from lms_desktop.documents.preview.formula_check import formula_problems
 from lms_desktop.i18n import _
+from lms_desktop.text.html_parser import parse_html
 
 _KEY: Final = re.compile(
     r"\{\s*[\d.]*\s*:\s*(?:MULTICHOICE|MULTIRESPONSE|SHORTANSWER|NUMERICAL|M[CRW]|SA|NM)[_CHSV]*\s*[:=~%]",
@@ -47,7 +47,7 @@ def check_student_view(item: QuizItem) -> Iterator[str]:
     leftovers: list[str] = []
     for text in dict.fromkeys((item.text, *labels)):
         if not is_ordinary(text):
-            root = lxml.html.document_fromstring(f"<body>{item_html(text)}")
+            root = parse_html(f"<body>{item_html(text)}").root
             if _KEY.search(root.text_content()):
                 raise InvalidItemError(
                     _("Students would see the answer to a blank"),

@@ -27,6 +27,7 @@ from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import child, read_text, url_path
 from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
+from lms_desktop.text.html_parser import parse_html
 
 _TYPE: Final = "data-epub-type"
 _ANSWER_TYPES: Final = frozenset({"answer", "answers", "feedback"})
@@ -50,10 +51,9 @@ def parse_document(package: Package, member: str) -> Element:
     try:
         root = etree.fromstring(data, etree.XMLParser(resolve_entities="internal", **options))
     except etree.XMLSyntaxError:
-        html = xml_characters(read_text(package, member)).encode()
-        root = etree.fromstring(html or b" ", etree.HTMLParser(encoding="utf-8", **options))
-    if root is None:
-        raise CourseFileError(_("The file cannot be read."), location=member)
+        root = parse_html(xml_characters(read_text(package, member))).root
+        if len(root) == 0:
+            raise CourseFileError(_("The file cannot be read."), location=member) from None
     for element in root.iter("*"):
         element.tag = re.split("[}:]", element.tag)[-1]
         attributes = element.items()
