@@ -1,6 +1,6 @@
 """Term totals on the web page."""
 
-from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.client.courses.course import archive_course, create_course, enrol
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
@@ -31,5 +31,16 @@ def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Cla
         assert {"Total: Whole year (This year)", "Autumn: 75%", "Spring: –"} <= set(page)
         assert page.index("Autumn: 75%") < page.index("Total: Whole year (This year)")
         assert "Autumn" not in page, "each term is listed once"
+
+    with_phone(classroom, scenario)
+
+
+def test_an_archived_course_keeps_its_total(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await paste(classroom, "18")
+        await release(classroom, classroom.assignment)
+        await archive_course(classroom.instructor, course=classroom.course)
+        async with phone.tab() as app:
+            assert "90%" in texts(await grades.totals(app))
 
     with_phone(classroom, scenario)

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from lms_desktop.client.gradebook.explanation import format_total, summarize_term_totals
-from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
@@ -18,7 +17,6 @@ from lms_desktop.client.submissions.student_assignment import (
     mark_grade_seen,
 )
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -123,26 +121,16 @@ class GradesPage(Page):
                 self._cards.addWidget(menu_button("grades.cards", _("&Report cards"), entries))
 
     async def _load_totals(self) -> None:
-        courses = await self.session.query(list_courses, self.session.person.number, former=True)
-        courses.sort(key=lambda row: row.archived or not row.is_student)
-        books = [await load_gradebook(self.session, course=row.course, former=True) for row in courses]
         rows = [
             list_row(
                 f"grades.total.{number}",
-                book.title,
-                terms,
-                trailing=(label(total, "strong"),),
-                accessible_name=", ".join(filter(None, (book.title, total, terms))),
-                on_click=partial(
-                    self.context.navigate, Route("course_grades", book.course.course, book.title)
-                ),
+                own.title,
+                own.terms,
+                trailing=(label(own.total, "strong"),),
+                accessible_name=", ".join(filter(None, (own.title, own.total, own.terms))),
+                on_click=partial(self.context.navigate, Route("course_grades", own.course.course, own.title)),
             )
-            for number, book in enumerate(books)
-            for total, terms in (
-                (format_total(book.scheme, line.percent), summarize_term_totals(book, line))
-                for line in book.lines
-                if line.percent is not None or line.unreadable or (book.items and not line.former)
-            )
+            for number, own in enumerate(await load_own_totals(self.session))
         ]
         clear_layout(self._totals.body)
         self._totals.setVisible(bool(rows))

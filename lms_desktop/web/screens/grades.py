@@ -4,7 +4,6 @@ import asyncio
 
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import (
@@ -13,10 +12,10 @@ from lms_desktop.client.gradebook.explanation import (
     explain_total,
     format_term_totals,
     format_total,
-    summarize_term_totals,
     total_title,
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading import own_grades
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
@@ -75,21 +74,11 @@ async def show_all(app: App) -> Element:
 
 
 async def totals(app: App) -> Element | None:
-    session = await app.session()
-    courses = await list_courses(session)
-    books = await asyncio.gather(*(load_gradebook(session, course=course.course) for course in courses))
     entries = []
-    for course, book in zip(courses, books, strict=True):
-        href = link("course-grades", course.course)
-        colour = course_class(course.course, course.content.colour)
-        for line in book.lines:
-            if line.percent is None and not (book.items or line.unreadable):
-                continue
-            terms = summarize_term_totals(book, line)
-            total = format_total(book.scheme, line.percent)
-            if terms:
-                total = _("{term}: {total}").format(term=_("Whole year"), total=total)
-            entries.append(row(book.title, terms, href, "grades", h("strong", total), colour=colour))
+    for own in await load_own_totals(await app.session()):
+        href = link("course-grades", own.course.course)
+        colour = course_class(own.course.course, own.course.content.colour)
+        entries.append(row(own.title, own.terms, href, "grades", h("strong", own.total), colour=colour))
     return rows(_("Course totals"), entries)
 
 
