@@ -28,6 +28,7 @@ from lms_desktop.school.attendance.attendance import (
 from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
 from lms_desktop.school.courses.courses import CourseRow, get_course
 from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.report_cards.term_reports import AttendanceCounts
 from lms_desktop.school.schema import Number
 from lms_desktop.wire import Record
 
@@ -84,13 +85,14 @@ class AttendanceSummary:
         return self.present + self.late + self.absent + self.excused
 
     @property
-    def rate(self) -> Fraction | None:
-        """The fraction of lessons that the student attended, on time or late, or None if none count.
+    def counts(self) -> AttendanceCounts:
+        """The agreed marks. Disputed ones are left out."""
+        return AttendanceCounts(self.present, self.late, self.absent, self.excused)
 
-        Excused absences and disputed marks are left out.
-        """
-        expected = self.marked - self.excused
-        return Fraction(self.present + self.late, expected) if expected else None
+    @property
+    def rate(self) -> Fraction | None:
+        """`AttendanceCounts.rate` of the agreed marks."""
+        return self.counts.rate
 
     @property
     def percent(self) -> int | None:

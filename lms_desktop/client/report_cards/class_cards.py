@@ -35,6 +35,7 @@ from lms_desktop.school.report_cards.term_reports import (
     list_received_reports,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
+from lms_desktop.wire import added_fields
 
 
 class CardState(Enum):
@@ -182,6 +183,14 @@ class CardSheet:
     def count_missing(self, course: int) -> int:
         """Return for how many current students a course's grade is missing."""
         return sum(course in line.missing for line in self.lines if line.can_sign)
+
+
+def new_cards_count_excused(session: Session) -> bool:
+    """Return `ReportCard.counts_excused` for a card that is signed now.
+
+    It stays true until every computer is updated, because an older app would contradict the card's PDF.
+    """
+    return session.rules_version < added_fields(ReportCard)["counts_excused"].version
 
 
 async def _load_cells(

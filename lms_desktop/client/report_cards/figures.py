@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, time, timedelta
 
-from lms_desktop.client.attendance.register import AttendanceSummary, load_attendance
+from lms_desktop.client.attendance.register import load_attendance
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem, calculate_line
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -83,10 +83,6 @@ def _is_in_later_break(book: Gradebook, item: GradeItem, term: SchoolTerm) -> bo
     return day is not None and day > term.last_day and item.find_term(book.terms) is None
 
 
-def _counts(summary: AttendanceSummary) -> AttendanceCounts:
-    return AttendanceCounts(summary.present, summary.late, summary.absent, summary.excused)
-
-
 async def load_attendance_counts(
     session: Session, *, course: int, term: SchoolTerm
 ) -> tuple[dict[int, AttendanceCounts], str]:
@@ -98,7 +94,7 @@ async def load_attendance_counts(
         "{n} attendance marks are left out because teachers disagree on them.",
         n,
     )
-    return {student: _counts(own) for student, own in summaries.items()}, warning.format(n=n) if n else ""
+    return {student: own.counts for student, own in summaries.items()}, warning.format(n=n) if n else ""
 
 
 async def load_figures(session: Session, *, course: int, term: SchoolTerm) -> CourseFigures:

@@ -21,16 +21,18 @@ Every computer can see a file's size, which could otherwise reveal details such 
 _RULE = "border-top: 1px solid black"
 
 
-async def render_card(text: CardText, code: int, signer: str, signed: int, zone: str) -> bytes:
-    """Return a card as an unsigned PDF. `signed` is in Unix ms.
+async def render_card(
+    text: CardText, code: int, signer: str, signed: int, zone: str, *, counts_excused: bool = False
+) -> bytes:
+    """Return a card as an unsigned PDF. `signed` is in Unix ms, and `counts_excused` is as in `ReportCard`.
 
     Raises:
         InvalidInputError: This computer has no font for one of its characters.
         FileWriteError: The layout failed.
     """
     blocks = [
-        _heading(text),
-        *(_subject(subject) for subject in text.subjects if subject.figures),
+        _heading(text, counts_excused=counts_excused),
+        *(_subject(subject, counts_excused=counts_excused) for subject in text.subjects if subject.figures),
         _not_issued([subject for subject in text.subjects if not subject.figures]),
         text.comment and _section(_("Form tutor's comment"), _paragraphs(text.comment)),
         _signature(format_signing(signer, signed, zone), code),
@@ -70,13 +72,13 @@ def _section(title: str, body: str, grade: str = "") -> str:
     return row(cell(line(title, strong), 68, style), cell(line(grade, strong, at_end=True), 32, style)) + body
 
 
-def _heading(text: CardText) -> str:
+def _heading(text: CardText, *, counts_excused: bool) -> str:
     facts = (
         (_("Student"), line(text.student, "font-weight: bold")),
         (_("Class"), line(text.group)),
         (_("Term"), line(text.term)),
         (_("Dates"), line(format_term_dates(text))),
-        (_("Attendance"), line(format_attendance(text.attendance))),
+        (_("Attendance"), line(format_attendance(text.attendance, counts_excused=counts_excused))),
     )
     style = "padding-top: 3px"
     rows = "".join(row(cell(line(name), 18, style), cell(value, 82, style)) for name, value in facts if value)
@@ -84,11 +86,11 @@ def _heading(text: CardText) -> str:
     return line(text.school, "font-size: 12pt") + title + rows
 
 
-def _subject(subject: CardSubject) -> str:
+def _subject(subject: CardSubject, *, counts_excused: bool) -> str:
     assert subject.figures is not None
     teacher = _("Teacher: {name}").format(name=subject.teacher)
     results = " · ".join(filter(None, (teacher, describe_results(subject.figures))))
-    attendance = format_attendance(subject.figures.attendance)
+    attendance = format_attendance(subject.figures.attendance, counts_excused=counts_excused)
     body = _small(results) + _small(attendance) + _paragraphs(subject.comment)
     return _section(subject.title, body, format_grade(subject.figures, subject.override))
 

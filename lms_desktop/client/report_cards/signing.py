@@ -22,7 +22,12 @@ from lms_desktop.client.records import (
 from lms_desktop.client.release_keys import (
     member_recipient,
 )
-from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
+from lms_desktop.client.report_cards.class_cards import (
+    CardLine,
+    CardSheet,
+    CardState,
+    new_cards_count_excused,
+)
 from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.client.report_cards.pdf import render_card
 from lms_desktop.client.session import Session
@@ -77,13 +82,15 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
     lowest = 10 ** (CODE_DIGITS - 1)
     code = lowest + secrets.randbelow(9 * lowest)
     now = await session.now_ms()
-    pdf = await render_card(text, code, session.person.name, now, session.zone)
+    counts_excused = new_cards_count_excused(session)
+    pdf = await render_card(text, code, session.person.name, now, session.zone, counts_excused=counts_excused)
     summary = ((_("School"), text.school), (_("Student"), text.student), (_("Term"), text.term))
     report = GradeReport(
         session.person.number, sheet.course.course, hashlib.sha256(pdf).digest(), summary, code
     )
     file = report.sign(session.cluster_id, session.keys.signing).append_to(pdf)
-    return ReportCard(text, code, session.person.name, now, await upload_blob(session, file)), file
+    blob = await upload_blob(session, file)
+    return ReportCard(text, code, session.person.name, now, blob, counts_excused), file
 
 
 async def _store_card(

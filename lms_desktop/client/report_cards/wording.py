@@ -24,19 +24,22 @@ def format_grade(figures: TermFigures, override: str) -> str:
     return override or format_reported(figures.term) or _("No grade")
 
 
-def format_attendance(counts: AttendanceCounts) -> str:
-    """Format like "Attended 19 of 20 lessons, 1 excused absence", or as "" if no lesson was marked."""
-    attended = counts.present + counts.late
-    total = attended + counts.absent + counts.excused
-    if not total:
-        return ""
-    lessons = ngettext("Attended {attended} of {n} lesson", "Attended {attended} of {n} lessons", total)
-    parts = [lessons.format(attended=attended, n=total)]
+def format_attendance(counts: AttendanceCounts, *, counts_excused: bool = False) -> str:
+    """Format like "Attended 19 of 20 lessons, 1 unexcused absence", or as "" if no lesson was marked.
+
+    For a signed card, pass its `ReportCard.counts_excused`.
+    """
+    total = counts.expected + counts.excused if counts_excused else counts.expected
+    parts = []
+    if total:
+        lessons = ngettext("Attended {attended} of {n} lesson", "Attended {attended} of {n} lessons", total)
+        parts.append(lessons.format(attended=counts.attended, n=total))
     if counts.late:
         parts.append(ngettext("{n} late arrival", "{n} late arrivals", counts.late).format(n=counts.late))
     if counts.excused:
         text = ngettext("{n} excused absence", "{n} excused absences", counts.excused)
-        parts.append(text.format(n=counts.excused))
+        excused = text.format(n=counts.excused)
+        parts.append(excused if counts_excused else _("{absences} (not counted)").format(absences=excused))
     if counts.absent:
         text = ngettext("{n} unexcused absence", "{n} unexcused absences", counts.absent)
         parts.append(text.format(n=counts.absent))
@@ -54,9 +57,10 @@ def describe_results(figures: TermFigures) -> str:
     return " · ".join(parts)
 
 
-def describe_figures(figures: TermFigures) -> str:
-    """Return `describe_results` followed by the attendance."""
-    return " · ".join(filter(None, (describe_results(figures), format_attendance(figures.attendance))))
+def describe_figures(figures: TermFigures, *, counts_excused: bool = False) -> str:
+    """Return `describe_results` followed by `format_attendance`."""
+    attendance = format_attendance(figures.attendance, counts_excused=counts_excused)
+    return " · ".join(filter(None, (describe_results(figures), attendance)))
 
 
 def subject_grade(subject: CardSubject) -> str:
@@ -118,7 +122,7 @@ def card_facts(card: ReportCard, zone: str) -> list[tuple[str, str]]:
     facts = [
         (_("Class"), text.group),
         (_("Dates"), format_term_dates(text)),
-        (_("Attendance"), format_attendance(text.attendance)),
+        (_("Attendance"), format_attendance(text.attendance, counts_excused=card.counts_excused)),
         (_("Signature"), format_signing(card.signer, card.signed, zone)),
         (_("Card number"), format_code(card.code)),
     ]

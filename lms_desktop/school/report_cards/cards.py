@@ -29,7 +29,7 @@ from lms_desktop.school.report_cards.term_reports import (
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups, tutor_group_of
 from lms_desktop.school.rules import CommandContext, require, select_int
 from lms_desktop.school.schema import Database, Hash, Number, Timestamp, length_range
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 CODE_DIGITS: Final = 12
 MAX_SUBJECTS: Final = 100
@@ -73,7 +73,12 @@ def _require_tutor_group(db: Database, command: RecordSave) -> None:
 
 
 class ReportCard(RecordContent):
-    """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF."""
+    """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF.
+
+    Attributes:
+        counts_excused: The PDF includes excused absences in the number of lessons, as all cards did before
+            rules version 3. Screens then do the same, so that they show what was signed.
+    """
 
     TYPE = "report-card"
     POLICY = RecordPolicy(
@@ -91,6 +96,7 @@ class ReportCard(RecordContent):
     signer: str
     signed: Timestamp
     blob: RecordBlob
+    counts_excused: Annotated[bool, Since(3)] = True
 
     @property
     def padding_size(self) -> int:

@@ -1,6 +1,7 @@
 """What a course's instructors write about a student for a term. The slot of each record is the term's ID."""
 
 from dataclasses import replace
+from fractions import Fraction
 from typing import Annotated, Final
 
 from lms_desktop.assessment.grading_scheme import Label
@@ -46,6 +47,21 @@ class AttendanceCounts(Record):
     late: Count = 0
     absent: Count = 0
     excused: Count = 0
+
+    @property
+    def attended(self) -> int:
+        """The number of lessons that the student came to, on time or late."""
+        return self.present + self.late
+
+    @property
+    def expected(self) -> int:
+        """The number of lessons that count towards `rate`. Excused absences do not."""
+        return self.attended + self.absent
+
+    @property
+    def rate(self) -> Fraction | None:
+        """The attendance rate of every screen, export and report card, or None if no lesson counts."""
+        return Fraction(self.attended, self.expected) if self.expected else None
 
 
 class TermFigures(Record):

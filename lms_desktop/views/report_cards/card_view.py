@@ -41,12 +41,13 @@ PAGE_WIDTH = 820
 _TONES = {CardVerdict.GENUINE: "success", CardVerdict.REPLACED: "warning"}
 
 
-def subject_card(subject: CardSubject) -> Card:
+def subject_card(subject: CardSubject, *, counts_excused: bool) -> Card:
     """Build the panel of one subject."""
     heading = hbox(
         label(subject.title, "strong", wrap=True), label(subject_grade(subject), "strong"), stretch=0
     )
-    details = (subject.teacher, describe_figures(subject.figures) if subject.figures else "")
+    figures = describe_figures(subject.figures, counts_excused=counts_excused) if subject.figures else ""
+    details = (subject.teacher, figures)
     panel = Card(heading, label(" · ".join(filter(None, details)), "small", wrap=True), gap=4, padding=12)
     if subject.comment:
         panel.body.addWidget(label(subject.comment, wrap=True, selectable=True))
@@ -59,7 +60,8 @@ def _facts_card(facts: Sequence[tuple[str, str]]) -> Card:
 
 
 def _card_panels(card: ReportCard, zone: str) -> list[Card]:
-    panels = [_facts_card(card_facts(card, zone)), *map(subject_card, card.text.subjects)]
+    panels = [_facts_card(card_facts(card, zone))]
+    panels += [subject_card(subject, counts_excused=card.counts_excused) for subject in card.text.subjects]
     if card.text.comment:
         comment = label(card.text.comment, wrap=True, selectable=True)
         panels.append(Card(label(_("Form tutor's comment"), "strong"), comment, gap=4, padding=12))

@@ -21,7 +21,12 @@ from lms_desktop.client.release_keys import (
     describe_skipped,
 )
 from lms_desktop.client.report_cards import class_cards, signing
-from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
+from lms_desktop.client.report_cards.class_cards import (
+    CardLine,
+    CardSheet,
+    CardState,
+    new_cards_count_excused,
+)
 from lms_desktop.client.report_cards.wording import describe_card_changes, format_attendance, format_grade
 from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
@@ -82,7 +87,7 @@ class ReportCardsPage(Page):
         self._course = route.key
         self._sheet: CardSheet | None = None
         self._headings: list[tuple[int, str]] = []
-        self._shown_subjects: tuple[CardSubject, ...] | None = None
+        self._shown_subjects: tuple[tuple[CardSubject, ...], bool] | None = None
         self._term = ReportTermChoice("report_cards.term", context.zone)
         self._term.activated.connect(lambda _index: self.refresh())
         self.table: Table[CardLine] = Table(
@@ -262,11 +267,15 @@ class ReportCardsPage(Page):
         self._name.set_full_text(line.tutee.name)
         self._problem.set_message(self._describe_problem(line), "warning")
         text = line.card.content.text if line.card and not line.can_sign else sheet.card_text(line)
-        self._attendance.setText(format_attendance(text.attendance))
-        if text.subjects != self._shown_subjects:
-            self._shown_subjects = text.subjects
+        counts_excused = new_cards_count_excused(self.session)
+        if line.card and sheet.state(line) is not CardState.OUT_OF_DATE:
+            counts_excused = line.card.content.counts_excused
+        self._attendance.setText(format_attendance(text.attendance, counts_excused=counts_excused))
+        if (text.subjects, counts_excused) != self._shown_subjects:
+            self._shown_subjects = (text.subjects, counts_excused)
             clear_layout(self._subjects)
-            self._subjects.addLayout(vbox(*map(subject_card, text.subjects)))
+            panels = [subject_card(subject, counts_excused=counts_excused) for subject in text.subjects]
+            self._subjects.addLayout(vbox(*panels))
 
     def _describe_problem(self, line: CardLine) -> str:
         state = self.sheet.state(line)

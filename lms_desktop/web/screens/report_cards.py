@@ -44,8 +44,9 @@ async def _load(session: Session, term: int) -> ReportCard:
     return report
 
 
-def _subject(subject: CardSubject) -> Element:
-    details = joined(subject.teacher, describe_figures(subject.figures) if subject.figures else "")
+def _subject(subject: CardSubject, *, counts_excused: bool) -> Element:
+    figures = describe_figures(subject.figures, counts_excused=counts_excused) if subject.figures else ""
+    details = joined(subject.teacher, figures)
     return card(
         "",
         h("h3.line", h("span", subject.title, dir="auto"), subject_grade(subject)),
@@ -63,7 +64,7 @@ async def show(app: App, term: int) -> Element:
     return screen(
         _("Report card"),
         h("div.actions", download),
-        map(_subject, text.subjects),
+        [_subject(subject, counts_excused=report.counts_excused) for subject in text.subjects],
         text.comment and card(_("Form tutor's comment"), h("p.verbatim", text.comment, dir="auto")),
         card("", facts(card_facts(report, session.zone))),
         subtitle=joined(text.student, text.term),

@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import io
 from contextlib import closing
+from datetime import timedelta
 from pathlib import Path
 from unittest.mock import patch
 
@@ -34,6 +35,7 @@ from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.own_cards import load_own_card, load_own_cards
 from lms_desktop.client.report_cards.pdf import render_card
 from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
+from lms_desktop.client.report_cards.wording import card_facts
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.attendance.attendance import Mark
@@ -113,7 +115,7 @@ def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
             mia.person.name,
             "Form 8B",
             "Autumn (This year)",
-            "Attended 0 of 1 lesson, 1 excused absence",
+            "Attendance 1 excused absence (not counted)",
             omar.person.name,
             "82.5% (B)",
             "Year so far: 78% (C)",
@@ -526,5 +528,31 @@ def test_a_card_stays_genuine_when_the_next_terms_card_is_signed(classroom: Clas
             codes.append(mias_card.code)
         verdicts = [(await checking.check_code(mia.query, code)).verdict for code in codes]
         assert verdicts == [CardVerdict.GENUINE, CardVerdict.GENUINE]
+
+    play(classroom, scenario)
+
+
+def test_a_card_keeps_the_attendance_that_it_was_signed_with(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        tom = year.tom
+        today = to_local(await tom.now_ms(), tom.zone).date()
+        for days, mark in enumerate((Mark.PRESENT, Mark.EXCUSED)):
+            marks = {student.person.number: mark for student in classroom.students}
+            await mark_lesson(tom, year.group, LessonKey(today - timedelta(days)), marks)
+        await year.issue()
+        sheet = await year.cards()
+        tom.rules_version = 2
+        await signing.sign_cards(tom, sheet, sheet.lines[:1])
+        await tom.refresh_settings()
+
+        old, new = await year.release()
+
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+        for card, attendance in (
+            (old, "Attended 1 of 2 lessons, 1 excused absence"),
+            (new, "Attended 1 of 1 lesson, 1 excused absence (not counted)"),
+        ):
+            assert dict(card_facts(card, tom.zone))["Attendance"] == attendance
+            assert attendance in text_of(await read_blob(tom, card.blob))
 
     play(classroom, scenario)

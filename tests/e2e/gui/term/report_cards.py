@@ -66,7 +66,7 @@ MIAS_CARD = """
     Attendance Attended 2 of 2 lessons
     History {history}
     Teacher: Omar Haddad · Year so far: {history}
-    Attended 9 of 10 lessons, 1 late arrival, 1 excused absence
+    Attended 9 of 9 lessons, 1 late arrival, 1 excused absence (not counted)
     Argues from the sources.
     Science 52.5%
     Teacher: Omar Haddad · Year so far: 52.5% · 1 missing assignment
