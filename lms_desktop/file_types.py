@@ -1,9 +1,10 @@
-"""File types by extension, shared by the viewer and the tutor.
+"""File types by extension and image formats by content, shared by the viewer and the tutor.
 
 `mimetypes` differs between Python versions, and Pygments takes `.r` for REBOL and knows neither `.pde` nor
 `.PY`, so both tables are our own.
 """
 
+import re
 from enum import Enum
 from pathlib import PurePosixPath
 from typing import Final
@@ -76,6 +77,22 @@ LEXERS: Final = {
     for extension in extensions.split()
 }
 """The Pygments lexer's name for each `file_extension`."""
+_IMAGE_SIGNATURES: Final = {
+    "png": rb"\x89PNG",
+    "jpeg": rb"\xff\xd8",
+    "gif": rb"GIF8[79]a",
+    "bmp": rb"BM....\0{4}",  # not "BMI = mass / height²"
+    "tiff": rb"II\*\0|MM\0\*",
+    "webp": rb"RIFF....WEBP",
+    "ico": rb"\0\0\x01\0",
+    "pnm": rb"P[1-6]\s+(#[^\n]*\n\s*)*\d+\s+\d+\s",  # not "P1 Name the planets"
+    "heif": rb"....ftyp(hei|hev|mif1|msf1|avi[fs])",
+}
+
+
+def image_format(data: bytes) -> str | None:
+    """Return the format of a raster image, such as "jpeg", from its first bytes, or None for other data."""
+    return next((name for name, start in _IMAGE_SIGNATURES.items() if re.match(start, data, re.DOTALL)), None)
 
 
 def file_extension(name: str) -> str:

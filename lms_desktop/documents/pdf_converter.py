@@ -28,6 +28,7 @@ from PySide6.QtGui import QImage, QImageReader, QPageLayout, QPainter
 from lms_desktop.documents import typeset
 from lms_desktop.documents.pdf_check import placeholder_kind
 from lms_desktop.documents.pdf_merge import merge_pdfs
+from lms_desktop.file_types import image_format
 from lms_desktop.system import filesystem
 
 MAX_TEXT_BYTES: Final = 4_000_000
@@ -39,14 +40,7 @@ MAX_PAGES: Final = 2_000
 MAX_TIFF_FRAMES: Final = 200
 
 _HEADER_BYTES: Final = 1024
-_IMAGE_SIGNATURES: Final = (
-    (b"\x89PNG\r\n\x1a\n", "png"),
-    (b"\xff\xd8\xff", "jpeg"),
-    (b"GIF8", "gif"),
-    (b"BM", "bmp"),
-    (b"II*\x00", "tiff"),
-    (b"MM\x00*", "tiff"),
-)
+_QT_IMAGE_FORMATS: Final = frozenset({"png", "jpeg", "gif", "bmp", "tiff", "webp"})
 _PROSE_SUFFIXES: Final = frozenset({"", ".txt", ".text", ".md", ".rst", ".markdown"})
 
 
@@ -102,10 +96,8 @@ def _convert_part(part: dict[str, Any], path: Path, title: str) -> tuple[int, st
     head = data[:_HEADER_BYTES]
     if b"%PDF-" in head:
         return _copy_pdf(data, path), ""
-    kind = next((kind for magic, kind in _IMAGE_SIGNATURES if head.startswith(magic)), "")
-    if head.startswith(b"RIFF") and head[8:12] == b"WEBP":
-        kind = "webp"
-    if kind:
+    kind = image_format(head)
+    if kind in _QT_IMAGE_FORMATS:
         return _convert_image(data, kind, path, title), ""
     if head[4:8] == b"ftyp":
         raise ConversionError("heic")

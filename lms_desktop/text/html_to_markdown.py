@@ -14,6 +14,7 @@ from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
+from lms_desktop.file_types import image_format
 from lms_desktop.i18n import _, current_language
 from lms_desktop.text.html_blocks import Block, HtmlReader, Span, UrlHook, delimit_tex
 from lms_desktop.text.markdown import (
@@ -44,14 +45,7 @@ _TRANSLATION: Final = re.compile(
     r"(?P<span>(?>(?:[^<]++|<(?!/?span)|<span\b(?>(?:[^<]++|<(?!/?span))*)</span>)*))</span>",
     re.DOTALL | re.IGNORECASE,
 )
-_IMAGE_SIGNATURES: Final = {
-    ".png": rb"\x89PNG",
-    ".jpg": rb"\xff\xd8",
-    ".gif": rb"GIF8",
-    ".bmp": rb"BM",
-    ".webp": rb"RIFF....WEBP",
-    ".svg": rb".{0,1000}<svg",
-}
+_IMAGE_SUFFIXES: Final = {"png": ".png", "jpeg": ".jpg", "gif": ".gif", "bmp": ".bmp", "webp": ".webp"}
 _MAX_LISTED_CHARACTERS: Final = 10
 _MARKS: Final = ("b", "i", "s", "u", "sup", "sub", "code")
 _DELIMITERS: Final = {"b": "**", "i": "*", "s": "~~"}
@@ -107,7 +101,9 @@ def data_url_bytes(url: str) -> bytes | None:
 
 def image_suffix(data: bytes) -> str | None:
     """Return the file name suffix, such as ".png", of an image in a format of the web."""
-    return next((name for name, start in _IMAGE_SIGNATURES.items() if re.match(start, data, re.DOTALL)), None)
+    if kind := image_format(data):
+        return _IMAGE_SUFFIXES.get(kind)
+    return ".svg" if re.match(rb".{0,1000}<svg", data, re.DOTALL) else None
 
 
 def _keep_one_language(html: str, language: str, notes: list[str]) -> str:

@@ -4,7 +4,6 @@ It serves the requests defined in `messages`. An exception while handling a page
 reports that the page cannot be displayed.
 """
 
-import re
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -24,6 +23,7 @@ from lms_desktop.documents.preview.messages import (
     ShrinkImageRequest,
 )
 from lms_desktop.documents.preview.pdf_render import PdfHandler
+from lms_desktop.file_types import image_format
 from lms_desktop.system.pipe_server import serve_requests
 
 if TYPE_CHECKING:
@@ -31,12 +31,6 @@ if TYPE_CHECKING:
     from lms_desktop.documents.preview.image_render import ImageHandler
 
 _PROBLEMS: Final = {raw.FPDF_ERR_PASSWORD: "password", raw.FPDF_ERR_SECURITY: "security"}
-_IMAGE_SIGNATURE: Final = re.compile(
-    rb"\x89PNG\r\n|\xff\xd8\xff|GIF8|BM....\0{4}|II\*\0|MM\0\*|RIFF....WEBP|\0\0\x01\0"
-    rb"|P[1-6]\s+(#[^\n]*\n\s*)*\d+\s+\d+\s"  # not "P1 Name the planets"
-    rb"|....ftyp(hei|hev|mif1|msf1|avi[fs])",
-    re.DOTALL,
-)
 
 
 def main(preload_suffix: str = "") -> int:
@@ -112,7 +106,7 @@ def _create_handler(request: OpenRequest) -> "PdfHandler | ImageHandler | Archiv
     name = request.name.lower()
     if not name or name.endswith(".pdf") or request.data.startswith(b"%PDF-"):
         return PdfHandler(request)
-    if _IMAGE_SIGNATURE.match(request.data):
+    if image_format(request.data):
         from lms_desktop.documents.preview.image_render import ImageHandler
 
         return ImageHandler(request)

@@ -254,3 +254,9 @@ def test_file_modified_during_read_is_reported(tmp_path: Path, monkeypatch: pyte
         patch.setattr(Path, "stat", lambda _path: longer)
         with pytest.raises(pdf_converter.ConversionError, match="changed"):
             pdf_converter._read(path)
+
+
+def test_text_that_starts_like_a_bitmap_is_converted_as_text(tmp_path: Path) -> None:
+    notes = tmp_path / "notes.txt"
+    notes.write_text("BMI is mass over height squared")
+    assert "BMI is mass" in text_of(convert([notes], tmp_path).path)
