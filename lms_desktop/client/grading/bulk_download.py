@@ -39,10 +39,12 @@ from lms_desktop.client.grading.grading_list import (
     load_grading_list,
     open_submission,
 )
+from lms_desktop.client.people.names import surname_first
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
+from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.submissions.submissions import SubmissionRow
 
 MAX_CONCURRENT_DOWNLOADS = 6
@@ -150,19 +152,20 @@ async def download_submissions(
     return DownloadResult(target, written, skipped, modified, missing, failures)
 
 
-def family_name_first(student: GradingRow) -> str:
-    """Return a name such as "Larsen, Mia", by which files sort like a class list."""
-    *first, last = student.name.split() or [student.username]
-    return f"{last}, {' '.join(first)}" if first else last
+async def load_surnames(session: Session) -> dict[int, str]:
+    """Return each person's recorded surname by their ID, or "" if none was entered."""
+    return {account.person: account.surname for account in await session.query(list_accounts)}
 
 
-def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_username: bool = False) -> str:
+def student_folder_name(
+    student: GradingRow, version: SubmissionRow, *, surname: str = "", shares_username: bool = False
+) -> str:
     """Return a folder name such as "Larsen, Mia (mia) - v2 - on time".
 
     The username keeps it unique even if the name is truncated. If two students share a username, their IDs
     are added.
     """
-    display_name = family_name_first(student)
+    display_name = surname_first(student.name, surname) or student.username
     number = f" {student.student}" if shares_username else ""
     timing = _("late") if version.is_late else _("on time")
     suffix = f"{number} ({student.username}) - v{version.number} - {timing}"
@@ -217,6 +220,7 @@ async def _plan_downloads(
     session: Session, grading_list: GradingList, target: Path
 ) -> tuple[list[_DownloadJob], dict[int, str]]:
     """Return the download jobs, and an error by student ID for each submission that cannot be opened."""
+    surnames = await load_surnames(session)
     username_counts = Counter(student.username for student in grading_list.rows)
     jobs: list[_DownloadJob] = []
     failed: dict[int, str] = {}
@@ -229,7 +233,12 @@ async def _plan_downloads(
         except (CannotDecryptError, NodeRequestError) as error:
             failed[student.student] = str(error)
             continue
-        name = student_folder_name(student, version, shares_username=username_counts[student.username] > 1)
+        name = student_folder_name(
+            student,
+            version,
+            surname=surnames.get(student.student, ""),
+            shares_username=username_counts[student.username] > 1,
+        )
         jobs.append(
             _DownloadJob(
                 student,

@@ -14,10 +14,11 @@ from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import CannotDecryptError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.download import create_unique_folder, save_bytes
 from lms_desktop.client.files.file_names import portable_name, portable_paths
-from lms_desktop.client.grading.bulk_download import DownloadProgress, DownloadResult, family_name_first
+from lms_desktop.client.grading.bulk_download import DownloadProgress, DownloadResult, load_surnames
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.paper.annotations import load_script_annotations
 from lms_desktop.client.paper.documents import export_script, open_script
+from lms_desktop.client.people.names import surname_first
 from lms_desktop.client.session import Session
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -36,7 +37,14 @@ async def download_scripts(
     target = folder / portable_name(title, fallback=_("Assignment"))
     target = await asyncio.to_thread(create_unique_folder, target)
     rows = [row for row in grading_list.rows if row.has_script]
-    names = [portable_name(family_name_first(row), suffix=f" ({row.username}).pdf") for row in rows]
+    surnames = await load_surnames(session)
+    names = [
+        portable_name(
+            surname_first(row.name, surnames.get(row.student, "")) or row.username,
+            suffix=f" ({row.username}).pdf",
+        )
+        for row in rows
+    ]
     failed = []
     for done, (row, name) in enumerate(zip(rows, portable_paths(names), strict=True), 1):
         try:

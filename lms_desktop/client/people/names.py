@@ -36,6 +36,22 @@ def surname_of(name: str, surname: str = "") -> str:
     return before if comma else before.rpartition(" ")[2]
 
 
+def surname_first(name: str, surname: str = "") -> str:
+    """Return a name such as "Larsen, Mia", by which files sort like a class list. See `surname_of`.
+
+    The name is unchanged if the surname is not written as separate words in it, as in Chinese.
+    """
+    words = name.replace(",", " ").split()
+    wanted = fold_name(surname_of(name, surname)).split()
+    for start in reversed(range(len(words))):
+        end = start + len(wanted)
+        if [fold_name(word) for word in words[start:end]] == wanted:
+            family = " ".join(words[start:end])
+            given = " ".join(words[:start] + words[end:])
+            return ", ".join(filter(None, (family, given)))
+    return name
+
+
 def sort_name(name: str, surname: str = "") -> bytes:
     """Return a key that orders people by surname, then by given names."""
     return fold_name(f"{surname_of(name, surname)}\t{name}").encode()[:MAX_NAME_LENGTH]

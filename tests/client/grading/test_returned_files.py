@@ -96,3 +96,19 @@ def test_bulk_download_names_round_trip(row: GradingRow) -> None:
 def test_returned_file_keeps_its_original_name(name: str, expected: str) -> None:
     match = NAMES.match(name)
     assert (match.students, match.name) == ((MIA,), expected)
+
+
+@pytest.mark.parametrize(
+    ("name", "surname", "expected"),
+    [
+        ("Ana García López", "Garcia Lopez", "García López, Ana"),
+        ("Li Lin", "Li", "Li, Lin"),
+        ("Martin King Jr.", "", "King, Martin Jr"),
+        ("Larsen, Mia", "", "Larsen, Mia"),
+        ("王小明", "王", "王小明"),
+        ("Sukarno", "", "Sukarno"),
+    ],
+)
+def test_a_folder_starts_with_the_surname_of_the_class_list(name: str, surname: str, expected: str) -> None:
+    folder = student_folder_name(student(1, "user", name), version(10, 1), surname=surname)
+    assert folder.partition(" (user)")[0].rstrip(".") == expected

@@ -18,6 +18,7 @@ from lms_desktop.client.grading.script_release import ScriptRelease, release_scr
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.documents import open_script
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import rename
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role
@@ -224,9 +225,12 @@ async def test_a_release_lost_in_a_disaster_recovery_is_restored(room: GradingRo
 async def test_download_all_saves_annotated_pdfs_in_a_new_folder(room: GradingRoom, tmp_path: Path) -> None:
     script = await give_script(room.teacher, course=room.course, assignment=room.assignment, student=room.mia)
     await room.annotate(script.pages[1].id, "Show your work")
+    await rename(
+        room.classroom.admin, person=room.mia, name="Mia Berg Larsen", username="mia", surname="Berg Larsen"
+    )
     result = await download_scripts(room.teacher, assignment=room.assignment, folder=tmp_path)
     (path,) = result.folder.iterdir()
-    assert (path.name, result.written, result.missing) == ("Larsen, Mia (mia).pdf", 1, 1)
+    assert (path.name, result.written, result.missing) == ("Berg Larsen, Mia (mia).pdf", 1, 1)
     assert ["Show your work" in text for text in page_texts(path.read_bytes())] == [False, True]
 
     path.write_bytes(b"edited")
