@@ -275,6 +275,10 @@ def _summarise(report: ScanReport) -> None:
     )
     flagged = sum(answer.needs_review for answer in report.answers)
     print(_("Answers: {count}. To review: {flagged}.").format(count=len(report.answers), flagged=flagged))
+    if any(answer.part is not None and not answer.marked for answer in report.answers):
+        _warn(
+            _("Some answers look blank. Compare them with the paper, because a scan can lose a faint mark.")
+        )
     if statuses["several_pages"]:
         _warn(_("Some images show more than one page, and were not read. Scan those pages one at a time."))
     if any(page.black_and_white and page.status == "ok" for page in report.pages):

@@ -7,11 +7,11 @@ from typing import Any
 
 import msgspec
 import pytest
-from PIL import Image
+from PIL import Image, ImageDraw
 
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.cli.main import main
-from tests.support.paper import Mark, WrittenPage, image_file, scan, scanner_pdf, write_copies
+from tests.support.paper import Mark, WrittenPage, image_file, render_pages, scan, scanner_pdf, write_copies
 
 pytestmark = pytest.mark.integration
 
@@ -130,3 +130,28 @@ def test_results_never_replace_the_layout(tmp_path: Path) -> None:
 def test_folder_without_a_layout_is_explained(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["paper", "read", str(tmp_path), "scan.pdf", "--json", str(tmp_path / "out.json")]) == 2
     assert "Choose the folder that “paper print” wrote" in capsys.readouterr().err
+
+
+def test_underlined_and_lost_answers_are_not_silently_blank(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    folder = tmp_path / "test"
+    print_test(folder, 2)
+    layout = msgspec.json.decode((folder / "layout.json").read_bytes(), type=PrintLayout)
+    underlined, faint = render_pages((folder / "copies.pdf").read_bytes(), 200)
+    for image, copy in zip((underlined, faint), layout.copies, strict=True):
+        (page,) = copy.pages
+        for group in page.bubbles:
+            x, y, radius = (value * image.width / page.width for value in (*group.centres[1], group.radius))
+            if image is underlined:
+                ImageDraw.Draw(image).line((x + 2.3 * radius, y + radius, x + 9 * radius, y + radius), 40, 3)
+            else:
+                ImageDraw.Draw(image).circle((x, y), 0.8 * radius, 160)
+    underlined.save(tmp_path / "underlined.jpg")
+    black_and_white = faint.point(lambda level: 255 * (level > 128))
+    black_and_white.resize((1131, 1600), Image.Resampling.BILINEAR).save(tmp_path / "faint.jpg")
+
+    answers = read_scans(folder, *tmp_path.glob("*.jpg"))["answers"]
+
+    assert select(answers, "marked", "needs_review") == [([], True)] * 6
+    assert "Compare them with the paper" in capsys.readouterr().err

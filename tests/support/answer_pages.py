@@ -48,7 +48,7 @@ def scanned_page(
     Args:
         page: Its ID.
         marked: By kind of question, the texts of the marked options, separated by spaces.
-        unclear: The kinds of question whose marks need review.
+        unclear: The kinds of question whose marks, or whose blanks, need review.
         first: The number of its first question.
     """
     printed = lay_out(prompts, first)
@@ -61,6 +61,7 @@ def scanned_page(
         positions = tuple(
             position for position, option in enumerate(group.options) if texts[option] in chosen
         )
-        readings.append(BubbleReading(positions, prompt.kind in unclear))
+        needs_review = prompt.kind in unclear
+        readings.append(BubbleReading(positions, needs_review, is_blank=needs_review and not positions))
     reading = PageReading(PageCode("0" * 10, 1, 1), is_straightened=True, bubbles=tuple(readings))
     return ScriptPage(page, NO_IMAGE, reading, printed=printed)

@@ -1,9 +1,10 @@
 """What was read from a scanned page."""
 
 from enum import IntEnum
+from typing import Annotated
 
 from lms_desktop.assessment.paper.layout import PageCode
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 
 class BubbleReading(Record):
@@ -12,10 +13,13 @@ class BubbleReading(Record):
     Attributes:
         marked: 0-based positions in printed order, ascending.
         needs_review: A person must decide. `marked` is then only a suggestion, and never counts.
+        is_blank: The only reason for the review is that every bubble is empty. Version 0.2.0 did not flag
+            such answers, and the readings that it stored still count as they are.
     """
 
     marked: tuple[Count, ...]
     needs_review: bool
+    is_blank: Annotated[bool, Since(3)] = False
 
 
 class PageProblem(IntEnum):
@@ -48,3 +52,14 @@ class PageReading(Record):
     is_straightened: bool = False
     is_bilevel: bool = False
     bubbles: tuple[BubbleReading, ...] = ()
+
+    @property
+    def clear_marks(self) -> list[tuple[int, ...] | None]:
+        """For comparing two scans: the positions that each group clearly shows as marked, or None.
+
+        Empty bubbles count as clear, except in black and white.
+        """
+        return [
+            group.marked if not group.needs_review or (group.is_blank and not self.is_bilevel) else None
+            for group in self.bubbles
+        ]

@@ -44,7 +44,7 @@ class AnswerState(IntEnum):
     """What is known about one field of a question."""
 
     READ = 0
-    """The field's bubbles were read clearly. The student may have marked none."""
+    """The field's bubbles were read clearly. Only in a scan from version 0.2.0 can all be empty."""
     DECIDED = 1
     """A person said which bubbles are marked."""
     UNCLEAR = 2
@@ -110,12 +110,15 @@ class BubbleField:
     Attributes:
         regions: More than one if the script has the page twice.
         marked: 0-based positions in printed order. None while the marks are unclear.
+        looks_blank: The scan shows no trace of a mark, and nobody has said that there is one. Staff can
+            confirm all such fields of a script at once.
     """
 
     group: BubbleGroup
     regions: tuple[PageRegion, ...]
     state: AnswerState
     marked: tuple[int, ...] | None
+    looks_blank: bool = False
 
     def decide(self, marked: Iterable[int]) -> BubbleDecision:
         """Return the decision that the bubbles at these positions, and no others, are marked."""
@@ -247,10 +250,12 @@ def _option_ids(group: BubbleGroup, marked: Iterable[int]) -> tuple[int, ...]:
 def _read_field(scans: Sequence[_ScannedGroup], decision: BubbleDecision | None) -> BubbleField:
     group, _first_region, reading = scans[0]
     regions = tuple(scan.region for scan in scans)
+    is_empty = all(scan.reading is not None and scan.reading.is_blank for scan in scans)
+    looks_blank = is_empty and not (decision and decision.chosen)
     if decision and decision.pages == _page_ids(regions) and decision.options == group.options:
         marked = tuple(position for position, option in enumerate(group.options) if option in decision.chosen)
-        return BubbleField(group, regions, AnswerState.DECIDED, marked)
-    unclear = BubbleField(group, regions, AnswerState.UNCLEAR, None)
+        return BubbleField(group, regions, AnswerState.DECIDED, marked, looks_blank)
+    unclear = BubbleField(group, regions, AnswerState.UNCLEAR, None, looks_blank)
     if reading is None or reading.needs_review or len(scans) > 1:
         return unclear
     if group.is_single and len(reading.marked) > 1:

@@ -106,7 +106,8 @@ def _read_bubbles(copy: int, page: PrintedPage, readings: Sequence[PageReading])
 
     An answer needs review if an earlier scan of the same page clearly shows different marks.
     """
-    for group, *earlier, last in zip(page.bubbles, *(reading.bubbles for reading in readings), strict=True):
-        is_disputed = any(not other.needs_review and other.marked != last.marked for other in earlier)
+    earlier_scans = [reading.clear_marks for reading in readings[:-1]]
+    for group, last, *earlier in zip(page.bubbles, readings[-1].bubbles, *earlier_scans, strict=True):
+        is_disputed = any(other not in (None, last.marked) for other in earlier)
         marked = [position + 1 for position in last.marked]
         yield ReportedAnswer(copy, group.question, group.field + 1, marked, last.needs_review or is_disputed)

@@ -314,8 +314,8 @@ def _is_rescan(new: StoredScan, old: StoredScan) -> bool:
     It must come from another file and import, and its clearly read bubbles must agree. Otherwise the scans
     may be the work of two students who wrote on photocopies of one page.
     """
-    groups = zip(new.reading.bubbles, old.reading.bubbles, strict=False)
-    agree = all(a.needs_review or b.needs_review or a.marked == b.marked for a, b in groups)
+    groups = zip(new.reading.clear_marks, old.reading.clear_marks, strict=False)
+    agree = all(a is None or b is None or a == b for a, b in groups)
     return agree and new.file != old.file and new.imported_at != old.imported_at
 
 

@@ -19,6 +19,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import UNASSIGNED, PageEdit, PageState, PileEdit, list_placements
 from lms_desktop.school.paper.scans import MAX_FILE_NAME_LENGTH, StoredScan
 from lms_desktop.trust.item_encryption import encrypted_size
+from lms_desktop.wire import at_version
 
 MAX_UNCOMMITTED_PAGES: Final = 16
 """Reading pauses while this many pages are waiting to be replicated."""
@@ -108,7 +109,8 @@ class PageStager:
         scan = StoredScan(
             blob=await upload_blob(session, jpeg),
             thumbnail=await upload_blob(session, thumbnail),
-            reading=reading,
+            # Before rules version 3, blanks are still flagged, but staff confirm them one at a time.
+            reading=at_version(reading, session.rules_version),
             file=_derive_id(source.file),
             file_name=source.file_name[:MAX_FILE_NAME_LENGTH],
             index=source.index,

@@ -2,6 +2,9 @@
 
 A question is read only if each of its bubbles is clearly marked or clearly empty. Pens and habits differ, so
 a mark is compared with the student's other marks on the page.
+
+A question without any mark is always flagged. The student may have underlined the answer instead, or the scan
+may have lost light pencil, and neither leaves a trace in the bubbles.
 """
 
 from collections.abc import Sequence
@@ -72,16 +75,22 @@ def read_bubbles(
     readings = []
     for group, ink in zip(groups, inks, strict=True):
         marked = ink.inside > 0.7 * habit.min_inside
-        is_complete = marked.any() if group.is_single else marked.all()
+        is_empty = not marked.any()
+        may_lack_marks = is_empty or (is_bilevel and not group.is_single and not marked.all())
         is_clear = (
             (ink.ring > _MIN_RING).all()
             and not may_have_slipped
-            and (is_complete or not is_bilevel)
             and (marked.sum() <= 1 or not group.is_single)
             and _is_clearly_marked(ink, habit)[marked].all()
             and _is_clearly_empty(ink, marked, group.is_single)[~marked].all()
         )
-        readings.append(BubbleReading(tuple(np.flatnonzero(marked).tolist()), needs_review=not is_clear))
+        readings.append(
+            BubbleReading(
+                tuple(np.flatnonzero(marked).tolist()),
+                needs_review=may_lack_marks or not is_clear,
+                is_blank=is_empty and bool(is_clear),
+            )
+        )
     return tuple(readings)
 
 

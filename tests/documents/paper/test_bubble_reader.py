@@ -48,14 +48,15 @@ class Sheet:
         ImageDraw.Draw(self.image).circle(centre, radii * group.radius * self.scale, level)
 
     def read(self, groups: Sequence[BubbleGroup] = (), *, is_bilevel: bool = False) -> list[object]:
-        """Return the marked positions of each question, or "?" if it is flagged."""
+        """Return the marked positions of each question, () for a blank to confirm, or "?" if unclear."""
         image = add_noise(self.image.point(lambda level: 20 + 0.88 * level), random.Random(1), 3)
         readings = read_bubbles(image, groups or self.page.bubbles, self.scale, is_bilevel=is_bilevel)
         return [summary(reading) for reading in readings]
 
 
 def summary(reading: BubbleReading) -> object:
-    return "?" if reading.needs_review else reading.marked
+    assert reading.marked or reading.needs_review, "a blank must be confirmed"
+    return "?" if reading.needs_review and not reading.is_blank else reading.marked
 
 
 @pytest.mark.parametrize("habit", [Mark.FILLED, Mark.CROSS, Mark.TICK])
@@ -157,7 +158,7 @@ def test_specks_are_not_strokes(question_paper: PrintedTest) -> None:
 
 
 def test_empty_bubbles_are_not_trusted_in_black_and_white(question_paper: PrintedTest) -> None:
-    assert Sheet(question_paper).read(is_bilevel=True) == [(0,), (0,), (0,), (0,), "?", (0,), (0,), "?"]
+    assert Sheet(question_paper).read(is_bilevel=True) == [(0,), (0,), (0,), (0,), "?", (0,), (0,), ()]
 
 
 def test_rings_are_followed_across_paper_that_is_bent_by_most_of_a_row(answer_sheet: PrintedTest) -> None:

@@ -143,7 +143,7 @@ def test_a_pdf_that_is_not_one_jpeg_per_page_is_rendered(
     writer.write(output := io.BytesIO())
     (scanned,) = read(output.getvalue(), layout)
     assert scanned.reading.code == pages[1].code
-    assert set(scanned.reading.bubbles) == {BubbleReading((), False)}
+    assert set(scanned.reading.bubbles) == {BubbleReading((), needs_review=True, is_blank=True)}
 
 
 @pytest.mark.parametrize("kind", ["CCITT", "halftone", "TIFF", "JPEG"])

@@ -130,15 +130,20 @@ async def test_later_scans_follow_a_spare_or_swapped_copy_and_question_an_absenc
     assert (await room.scripts())[room.mia] == [spare_1, spare_2]
 
 
+@pytest.mark.parametrize(
+    "other", [BubbleReading((1,), needs_review=False), BubbleReading((), needs_review=True, is_blank=True)]
+)
 @async_test
-async def test_a_rescan_waits_for_release_and_a_misassigned_page_is_withdrawn(room: PaperRoom) -> None:
+async def test_a_rescan_waits_for_release_and_a_misassigned_page_is_withdrawn(
+    room: PaperRoom, other: BubbleReading
+) -> None:
     teacher = room.teacher
     mia, yusuf = room.classroom.students
     pile, (mia_1, mia_2, yusuf_1, yusuf_2) = await room.confirm_both()
     await room.release()
     pile, (rescan,) = await room.scan(read_as(1, 2), file="rescan.jpg")
     assert (await room.scripts())[room.mia] == [mia_1, mia_2]
-    other_marks = replace(read_as(2, 1), bubbles=(BubbleReading((1,), needs_review=False),))
+    other_marks = replace(read_as(2, 1), bubbles=(other,))
     pile, _pages = await room.scan(other_marks, file="photocopy.jpg")
     assert pile.students[room.yusuf].is_blocked
     pile = await arranging.confirm_scripts(teacher, pile)

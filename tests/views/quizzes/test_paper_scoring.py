@@ -136,6 +136,31 @@ def test_unclear_marks_are_decided_by_keyboard(set_quiz: Callable[..., Teacher])
     assert not page.findChild(QPushButton, "unclear.written_answers").isVisible()
 
 
+def test_one_key_confirms_the_blanks_of_a_script(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE, SEVERAL)
+    omar = teacher.actor
+    teacher.scan(0, {}, [CHOICE, SEVERAL])
+    teacher.scan(1, {}, [CHOICE, SEVERAL])
+    teacher.scan(2, {CHOICE: "Mercury"})  # Version 0.2.0 stored its blank without a flag.
+    underlined = teacher.letter(1, CHOICE, "Mercury").lower()
+    teacher.open("unclear_marks")
+    omar.wait_until(lambda: len(omar.page.crop.pictures) == 2)
+    assert "2 answers look blank" in omar.visible_text()
+    assert "4 unclear marks" in omar.visible_text()
+    assert teacher.drafts == [None, None, 200]
+    teacher.type("\n")
+    assert teacher.drafts == [0, None, 200]
+    teacher.type(f"{underlined}\n")
+    assert teacher.drafts == [0, None, 200], "a letter must not lead to confirming the blanks"
+    teacher.type(f"{underlined}\n0\n")
+    assert teacher.drafts == [0, 200, 200]
+    assert "No unclear marks are left" in omar.visible_text()
+    teacher.type("\b\b\b")
+    omar.press("unclear.one_by_one")
+    assert teacher.rows[0].name in omar.page.student.full_text
+    assert omar.page.chooser.marked == ()
+
+
 def test_a_page_identified_by_hand_scrolls_to_the_question_and_written_answers_come_next(
     set_quiz: Callable[..., Teacher],
 ) -> None:

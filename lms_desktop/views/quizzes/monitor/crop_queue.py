@@ -14,7 +14,7 @@ from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QStackedWidget, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.assessment.paper.responses import PageRegion
+from lms_desktop.assessment.paper.responses import BubbleField, PageRegion
 from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.grading.rubrics import are_names_hidden, hide_names
 from lms_desktop.client.grading.script_questions import ScriptQuestion, list_script_questions
@@ -59,6 +59,8 @@ class QueuedCrop(Generic[V]):
         value: What staff have entered for the answer.
         is_open: Whether the answer still needs to be checked or graded.
         field: An index into `PaperAnswer.bubbles`, if the crop shows a single answer field.
+        blanks: If the crop shows all the blank fields of a script together, those fields. `question` is then
+            the question of one of them.
     """
 
     key: Hashable
@@ -67,6 +69,7 @@ class QueuedCrop(Generic[V]):
     value: V
     is_open: bool
     field: int = 0
+    blanks: tuple[BubbleField, ...] = ()
 
 
 class CropQueuePage(Page, Generic[V]):
@@ -86,6 +89,7 @@ class CropQueuePage(Page, Generic[V]):
         self.scoring = BackgroundScoring(self, route.key)
         self.results: QuizResults
         self.crops: list[QueuedCrop[V]] = []
+        self._questions: Sequence[ScriptQuestion] = ()
         self._index = 0  # `len(crops)` at the end of the queue
         self._hides_names = False
         self._shown: Hashable = None
@@ -163,10 +167,13 @@ class CropQueuePage(Page, Generic[V]):
         self.results = results
         self._quiz_title.set_full_text(results.quiz.title)
         self.show_next_step(questions)
-        self._replace_crops([self._unloaded.get(crop.key, crop) for crop in self.list_crops(questions)])
+        self._questions = questions
+        self.relist()
         self.scoring.request()
 
-    def _replace_crops(self, crops: list[QueuedCrop[V]]) -> None:
+    def relist(self) -> None:
+        """Call `list_crops` again, and stay on the current crop if it is still listed."""
+        crops = [self._unloaded.get(crop.key, crop) for crop in self.list_crops(self._questions)]
         self.crops = crops
         keys = [crop.key for crop in crops]
         if self._shown in keys:
@@ -232,7 +239,8 @@ class CropQueuePage(Page, Generic[V]):
     def _show_pictures(self) -> None:
         if crop := self.current:
             # With hidden names, show no margin: it could include the name at the top of the page.
-            context = 0 if self._hides_names else CONTEXT
+            # Several blanks have none either, because it would include all the answers between them.
+            context = 0 if self._hides_names or len(crop.blanks) > 1 else CONTEXT
             script = crop.question.script
             extras = []
             if self._whole.isChecked():

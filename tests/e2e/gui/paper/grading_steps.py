@@ -6,7 +6,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from tests.e2e.gui.paper import scanning
-from tests.e2e.gui.paper.questions import ESSAY_POINTS
+from tests.e2e.gui.paper.questions import ESSAY_POINTS, Question
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
 from tests.e2e.gui.paper.students import (
     ABSENT,
@@ -42,12 +42,28 @@ async def _enter(teacher: Desk, text: str) -> None:
     await eventually(lambda: page.current is None or page.current.key != shown, "the next crop")
 
 
+async def _confirm_blanks(story: PaperStory, teacher: Desk) -> list[tuple[str, Question]]:
+    """Compare a script's blanks with the paper, confirm them, and return each one's student and question."""
+    name, questions = teacher.page.student.full_text.split("  ·  ")
+    numbers = questions.partition(" ")[2].split(", ")
+    answers = [answers_of(story.sheets, name)[int(number)] for number in numbers]
+    assert not any(answer.chosen for answer in answers), f"a mark by {name} looks blank"
+    if len(answers) > 1:
+        await story.photograph("blank-answers", teacher)
+    await _enter(teacher, "")
+    return [(name, answer.question) for answer in answers]
+
+
 async def check_unclear_marks(story: PaperStory) -> None:
     """The teacher types what was meant by each unclear mark, and by those on the page without codes."""
     omar = await story.sit_down("omar")
     await omar.click("scripts.next")
     asked = []
+    confirmed = []
     while omar.page.current is not None:
+        if omar.page.current.blanks:
+            confirmed += await _confirm_blanks(story, omar)
+            continue
         name, number = _read_heading(omar)
         answer = answers_of(story.sheets, name)[number]
         if name in (*UNCLEAR_MARKS, scanning.WITHOUT_CODES[0]):
@@ -61,7 +77,9 @@ async def check_unclear_marks(story: PaperStory) -> None:
     # Beside some neighbours, the light mark is dark enough to be read. The scores show that it is not lost.
     expected = [(name, UNCLEAR_QUESTION) for name, mark in UNCLEAR_MARKS.items() if mark is not Mark.LIGHT]
     expected += [(by_hand.name, answer.question) for answer in by_hand.answers.values()]
-    not_asked = [each for each in expected if each not in asked]
+    for sheet in story.sheets:
+        expected += [(sheet.name, answer.question) for answer in sheet.answers.values() if not answer.chosen]
+    not_asked = [each for each in expected if each not in asked + confirmed]
     assert not not_asked, f"these marks were not queued: {not_asked}"
     assert len(asked) <= MAX_UNCLEAR_SHARE * sum(len(sheet.answers) for sheet in story.sheets)
 
