@@ -116,7 +116,7 @@ def test_staff_lists_follow_scripts_and_absence_makes_no_grade(open_app, tmp_pat
     wait_for_states("draft", "draft", "no_script")
 
     omar.run(give_script(session, course=home, assignment=test, student=absent))  # They sat it later.
-    wait_for_states("draft_grade", "script_changed", "no_script")
+    wait_for_states("draft", "script_changed", "no_script")
     assert "2 of 3 scanned" in shown(omar, Route("instructor"))
 
 
