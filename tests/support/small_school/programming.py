@@ -18,7 +18,7 @@ async def seed_programming(
     students: Sequence[Session],
     course: int,
     due: int,
-    submit: Callable[[Session, int, Path], Awaitable[None]],
+    submit: Callable[[Session, int, Path], Awaitable[object]],
 ) -> int:
     """Publish the assignment, let up to three students submit, and return its ID."""
     assignment = await publish_programming(instructor, course, due)
