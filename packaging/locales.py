@@ -31,7 +31,7 @@ def number_conventions(locale: Locale) -> Locale:
     language. Babel does not say which values are fallbacks, so look for a locale that names no currency.
     """
     separators = (numbers.get_decimal_symbol(locale), numbers.get_group_symbol(locale))
-    if locale.currencies or separators != (".", ","):
+    if locale.territory is None or locale.currencies or separators != (".", ","):
         return locale
     languages = get_global("territory_languages").get(locale.territory, {})
     for language in sorted(languages, key=lambda name: -languages[name]["population_percent"]):

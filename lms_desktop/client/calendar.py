@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.statuses import open_grades
+from lms_desktop.client.statuses import open_grades
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_courses

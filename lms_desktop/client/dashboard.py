@@ -15,7 +15,7 @@ from lms_desktop.client.machines.backup import format_backup_warning, get_backup
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions.statuses import awaits_marks, load_to_do
+from lms_desktop.client.statuses import awaits_marks, load_to_do
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses

@@ -327,7 +327,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.TOO_MANY_TOPIC_POSTS: N_("You have reached the limit for posts and edits in this discussion."),
     Outcome.PARENT_HIDDEN: N_("Staff have hidden the post that you replied to. Write a new post instead."),
     Outcome.PARENT_HELD: N_(
-        "The class cannot see that post yet. Reply again once staff have approved or revealed it."
+        "Your classmates cannot see that post yet. Reply again once staff have approved or revealed it."
     ),
     Outcome.POST_HIDDEN: N_("Staff have hidden this post, so it cannot be edited."),
     Outcome.NOTHING_TO_REVEAL: N_("This discussion is no longer hidden until revealed. Check its settings."),

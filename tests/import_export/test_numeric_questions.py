@@ -210,6 +210,8 @@ def test_a_school_that_is_not_updated_gets_ranges_and_is_told() -> None:
 
 def test_an_imported_number_is_a_fraction_only_if_its_key_is() -> None:
     division, half = read_questions("What is 56 ÷ 7? {#8}\n\nHalve 3. {#3/2}".encode())
+    assert division.item is not None
+    assert half.item is not None
     assert division.item.review(Response(0, ("8",)), 100).points == 100
     assert division.item.review(Response(0, ("56/7",)), 100).points is None
     assert half.item.review(Response(0, ("3/2",)), 100).points == 100
@@ -220,6 +222,8 @@ def test_the_form_survives_an_export(form: NumberForm) -> None:
     export = MoodleExport()
     export.add([QuizItem("How many?", Numeric((NumericAnswer("8"),), form=form))])
     (result,) = read_questions(export.to_bytes())
+    assert result.item is not None
+    assert isinstance(result.item.body, Numeric)
     assert result.item.body.form == form
 
 

@@ -139,8 +139,8 @@ class ShortAnswer(ItemBody, tag="short_answer"):
             return False
         spellings: list[_Spelling] = [str]
         if not (typed.isascii() and key.isascii()):
-            for spell in (variant_spelling, ungrouped_spelling, lookalike_spelling):
-                spellings += self._spellings(spell)
+            for variant in (variant_spelling, ungrouped_spelling, lookalike_spelling):
+                spellings += self._spellings(variant)
         for spell in spellings:
             parts = list(map(spell, literals))
             if self._accepts(parts, spell(typed)):

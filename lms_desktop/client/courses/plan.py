@@ -18,7 +18,7 @@ from lms_desktop.client.courses.solutions import get_assignment_titles, get_last
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions.statuses import open_grades
+from lms_desktop.client.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import list_assignments

@@ -13,7 +13,7 @@ from lms_desktop.client.courses.overrides import load_accommodations, load_overr
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.statuses import open_grades
+from lms_desktop.client.statuses import open_grades
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import list_announcement_readers

@@ -34,8 +34,8 @@ from lms_desktop.client.grading.grading_list import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.statuses import grade_result
 from lms_desktop.client.submissions.scores import Score
-from lms_desktop.client.submissions.statuses import grade_result
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
 from lms_desktop.school.courses.overrides import Accommodations

@@ -32,8 +32,8 @@ from lms_desktop.client.release_keys import (
     member_recipient,
 )
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions.status_labels import state_badge
-from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow

@@ -43,8 +43,8 @@ from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, loa
 from lms_desktop.client.grading.script_status import ScriptStatus, load_script_statuses
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
+from lms_desktop.client.statuses import awaits_marks, grade_result
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
-from lms_desktop.client.submissions.statuses import awaits_marks, grade_result
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow, list_members

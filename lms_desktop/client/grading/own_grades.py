@@ -11,9 +11,9 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.session import Session
+from lms_desktop.client.statuses import grade_result, load_grade_results
 from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
 from lms_desktop.client.submissions.status_labels import work_badge
-from lms_desktop.client.submissions.statuses import grade_result, load_grade_results
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
 )

@@ -14,7 +14,7 @@ from lms_desktop.client.encryption import QUESTION, QuestionContent, encrypt_ite
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages.threads import validate_post
 from lms_desktop.client.session import CommandRef, Session, WriteResult
-from lms_desktop.client.submissions.statuses import open_grades
+from lms_desktop.client.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_groups, list_members

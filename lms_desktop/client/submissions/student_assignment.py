@@ -14,10 +14,10 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, U
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.statuses import open_grades
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.scores import count_own_grades
-from lms_desktop.client.submissions.statuses import open_grades
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines

@@ -15,10 +15,10 @@ from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.statuses import load_to_do
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.due_dates import explain_no_work
 from lms_desktop.client.submissions.receipts import load_receipt
-from lms_desktop.client.submissions.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     get_outbox_assignment,

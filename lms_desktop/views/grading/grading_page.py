@@ -31,9 +31,9 @@ from lms_desktop.client.grading.grading_list import (
 )
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
-from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.work_kinds import WorkKind

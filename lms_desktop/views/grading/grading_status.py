@@ -6,8 +6,8 @@ from lms_desktop.assessment.rubrics import Criterion
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade
+from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions.status_labels import Badge, state_badge
-from lms_desktop.client.submissions.statuses import awaits_marks
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.submissions.work_status import WorkState

@@ -16,8 +16,8 @@ from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
+from lms_desktop.client.statuses import load_to_do
 from lms_desktop.client.submissions.status_labels import to_do_badge
-from lms_desktop.client.submissions.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses

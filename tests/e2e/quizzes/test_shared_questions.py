@@ -10,6 +10,7 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, R
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.courses import copy
+from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidInputError
@@ -62,7 +63,11 @@ async def revealed(bank: ItemBank, title: str = "Revision") -> set[str]:
         questions = await publishing.load_student_questions(bank.session, quiz)
     else:
         assert item.scheduled_at
-        questions = await publishing.load_draft_questions(bank.session, item.draft)
+        assert isinstance(item.draft, Draft)
+        scheduled = await publishing.load_draft_questions(bank.session, item.draft)
+        assert scheduled is not None
+        questions = scheduled
+    assert questions.answer_key is not None
     return {question.body.solution()[0] for question in questions.answer_key.items}
 
 

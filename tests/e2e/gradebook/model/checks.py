@@ -22,7 +22,7 @@ from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.statuses import load_to_do
+from lms_desktop.client.statuses import load_to_do
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
