@@ -52,9 +52,8 @@ _SIMPLE_INDEX: Final = re.compile(r"(?<=[^\W\d]|\))_(?=\d|\w\b)")
 _NASAL_CONJUNCT: Final = re.compile("ङ्(?=[क-घ])|ञ्(?=[च-झ])|ण्(?=[ट-ढ])|न्(?=[त-ध])|म्(?=[प-भ])")
 """Matches a Devanagari nasal before a stop of its own class, for which Hindi may write an anusvara."""
 _LIGATURES: Final = str.maketrans({"ß": "ss", "œ": "oe", "Œ": "Oe", "æ": "ae", "Æ": "Ae"})
-_WORD_HYPHEN: Final = re.compile(r"(?<=[^\W\d]{2})-(?=[^\W\d]{2})")
-_THOUSANDS_SPACE: Final = re.compile(r"(?<=\d) (?=\d{3}(?![\d/]))")
-_INNER_SPACE: Final = re.compile(r"(?P<between_numbers>\b\d+[.,]? (?=\d))|(?<=.) (?=.)")
+_WORD_HYPHEN: Final = re.compile(r"(?<=[^\W\d]{2})-(?=\w)|(?<=\w)-(?=[^\W\d]{2})")
+_INNER_SPACE: Final = re.compile(r"(?P<whole_part>\b\d+ (?=\d+ ?/ ?\d))|(?<=.) (?=.)")
 
 
 def keyboard_spelling(text: str) -> str:
@@ -114,13 +113,13 @@ def variant_spelling(text: str) -> str:
 
 
 def without_spacing(text: str) -> str:
-    """Remove the spaces inside a text, and the hyphens between its words.
+    """Remove the spaces inside a text, and the hyphens that join a word to something else.
 
-    A space between two numbers stays, because `1 1/2` is not `11/2`. So does one at either end, where a
+    The space in a mixed number stays, because `1 1/2` is not `11/2`. So does one at either end, where a
     wildcard may adjoin it: `* cat` does not describe `bobcat`.
     """
-    text = _THOUSANDS_SPACE.sub("", _WORD_HYPHEN.sub("", text))
-    return _INNER_SPACE.sub(lambda space: space["between_numbers"] or "", text)
+    text = _WORD_HYPHEN.sub("", text)
+    return _INNER_SPACE.sub(lambda space: space["whole_part"] or "", text)
 
 
 def _compatibility_tag(character: str) -> str:

@@ -65,10 +65,11 @@ _NUMBER: Final = re.compile(
     r"(?P<bracket>[({])?(?P<exponent>[-+]?\d{1,3})(?(bracket)[)}])"
     rf"|(?P<plain>{_DECIMAL})) ?(?P<unit>(?![xX] ?\d|[eE][-+\d])(?:[^\d .,+\-*^/=<>(]|/[^\W\d]).*)?"
 )
-_UNIT_LIKE_PREFIX: Final = re.compile(r"(?<![^\W\d])([dhmT])[\s*·]+(?=[^\W\d])")
+_UNIT_LIKE_PREFIX: Final = re.compile(r"(?<![^\W\d])([dhmT])[\s*·]+(?=[^\W\d]++(?![\s^({]*-))")
 """Matches a factor of a unit whose symbol is also an SI prefix: the day, hour, metre or tesla.
 
 The separator after it matters, because `m N` is a metre newton and `mN` a millinewton (SI Brochure, 5.2).
+Before a negative power it does not, because school books commonly print metres per second as `ms⁻¹`.
 """
 
 

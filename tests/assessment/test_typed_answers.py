@@ -32,7 +32,7 @@ def algebraic(key: str, form: AlgebraicForm = "any", variables: str = "x, y a b 
         ("x-1", "x – 1", "x 1"),
         ("A∪B⇌a⋅b", "A ∪ B ⇌ a ⋅ b", "A ∩ B ⇌ a ⋅ b"),
         ("[1,2)", "[1, 2);[ 1 , 2 )", "(1, 2);[12)"),
-        ("1,2", "1,2", "1, 2"),
+        ("1,2", "1,2", "12"),
         ("ice cream", "Ice  cream", "ice"),
         ("* cat", "a cat;pet - cat", "bobcat"),
         ("1 1/2", "1 1 / 2", "11/2"),

@@ -15,6 +15,9 @@ _E_NOTATION: Final = re.compile(r"(?<![\d.,])(\d[\d.,]*)e([-−+]\d+)")
 _POINT_AS_TIMES: Final = re.compile(r"(?<=\d)\.(?=10 ?(?:(?:\^|\*\*) ?[({]?[-−+]?\d|[⁰¹²³⁴-⁹⁻⁺]))")
 _RECURRING_DECIMAL: Final = re.compile(r"(\d+)[.,](\d*)\((\d+)\)")
 _IMPLICIT_PRODUCT: Final = re.compile(r"(?<=[/÷^√]) ?([-−]?[\w.,]+(?:\([^()]*\))?(?:\^\d+)?)")
+_BRACKETED: Final = r"\((?:[^()]|\([^()]*\))*\)"
+_WHOLE_DIVISOR: Final = re.compile(rf"(?<=[/÷]) ?([-−]?(?:[\w.,√⁻ ]|\^[-−]?|{_BRACKETED})+)")
+_FRACTIONAL_EXPONENT: Final = re.compile(r"(?<=\^) ?([-−]?\w+/\d+)")
 
 
 def reread_numbers(text: str, variables: tuple[str, ...]) -> str | None:
@@ -31,12 +34,15 @@ def reread_numbers(text: str, variables: tuple[str, ...]) -> str | None:
 
 
 def other_readings(text: str, variables: tuple[str, ...]) -> list[str]:
-    """Return the result of `reread_numbers`, and the text with implicit products binding most tightly.
+    """Return the result of `reread_numbers`, and the text with brackets that its writer may have left out.
 
-    In the latter, `1/2x` is `1/(2x)` and `e^2x` is `e^(2x)`. It may be malformed, or mean the same as `text`.
+    For example, `1/2x` becomes `1/(2x)`, `e^2x` becomes `e^(2x)` and `x^1/2` becomes `x^(1/2)`. A reading may
+    be malformed, or mean the same as `text`.
     """
-    readings = (reread_numbers(text, variables), _IMPLICIT_PRODUCT.sub(r"(\1)", text))
-    return [reading for reading in readings if reading and reading != text]
+    readings = [reread_numbers(text, variables)]
+    for operand in (_IMPLICIT_PRODUCT, _WHOLE_DIVISOR, _FRACTIONAL_EXPONENT):
+        readings.append(operand.sub(r"(\1)", text))
+    return [reading for reading in dict.fromkeys(readings) if reading and reading != text]
 
 
 def _as_fraction(decimal: re.Match[str]) -> str:
