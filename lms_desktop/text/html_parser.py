@@ -4,6 +4,7 @@ libxml2 stops building a tree at its own depth limit, and returns the beginning 
 event interface has no such limit, so a document that is too deep is read again through that, and flattened.
 """
 
+import re
 from collections.abc import Iterable, Iterator
 from html import escape
 from typing import Any, Final, NamedTuple
@@ -14,6 +15,8 @@ MAX_OPEN_TAGS: Final = 20_000  # libxml2 searches all of them for each stray end
 _CHUNK_BYTES: Final = 16_384
 _IS_TOO_DEEP: Final = f"boolean({'/*' * (MAX_DEPTH + 1)})"
 _RAW_TEXT_TAGS: Final = ("script", "style", "xmp")
+_DOCUMENT_END: Final = re.compile(r"</(?:body|html)\s*>", re.IGNORECASE)
+"""Browsers display what follows these tags, but libxml2 leaves it out of the document."""
 
 
 class ParsedHtml(NamedTuple):
@@ -32,7 +35,7 @@ class ParsedHtml(NamedTuple):
 
 def parse_html(html: str) -> ParsedHtml:
     """Parse a document or a fragment, which may be empty or malformed."""
-    source = html.encode(errors="replace")
+    source = _DOCUMENT_END.sub("", html).encode(errors="replace")
     root = _build_tree(source)
     if not root.xpath(_IS_TOO_DEEP):
         return ParsedHtml(root)

@@ -36,8 +36,9 @@ VOID_TAGS: Final = _tags("area base br col embed hr img input link meta source t
 _INVISIBLE: Final = _tags("annotation annotation-xml head noscript script style template title")
 _INLINE: Final = _tags("a b br code del em i ins kbd mark s small strong sub sup u")
 _ROW_GROUPS: Final = _tags("tbody tfoot thead")
-_NEVER_FLATTENED: Final = _ROW_GROUPS | _tags("a caption li ol sub sup table td th tr ul")
+_STRUCTURAL: Final = _ROW_GROUPS | _tags("a caption li ol sub sup table td th tr ul")
 """Elements that add meaning even inside another of their kind, like the exponent of an exponent."""
+_CELLS: Final = _tags("td th")
 
 ALLOWED_TAGS: Final = {
     **{tag: tag for tag in BLOCK_TAGS | _INLINE | _ROW_GROUPS},
@@ -188,12 +189,22 @@ class DepthLimiter:
         )
 
     def _is_repeated_wrapper(self, start: StartTag) -> bool:
-        if start.tag in _NEVER_FLATTENED or not is_displayed(*start) or self._find_figure() is not None:
+        if not is_displayed(*start) or self._find_figure() is not None:
+            return False
+        if start.tag in _STRUCTURAL and not self._is_inside_sibling(start.tag):
             return False
         # Another class could mark a formula, or text that a style sheet hides.
         classes = start.attributes.get("class")
         ancestors = (kept.start for kept in self._kept)
         return any(outer.tag == start.tag and outer.attributes.get("class") == classes for outer in ancestors)
+
+    def _is_inside_sibling(self, tag: str) -> bool:
+        """Return whether a list item, row or cell starts inside the previous one, which was never closed."""
+        ancestors = (kept.start.tag for kept in reversed(self._kept))
+        parent = next((outer for outer in ancestors if outer in _STRUCTURAL), None)
+        if parent in _CELLS:
+            return tag == "tr" or tag in _CELLS
+        return tag == parent == "li"
 
     def _separate_block(self, tag: str) -> None:
         """Put a line break in place of the tag of a removed block, so that "12" and "34" stay apart."""

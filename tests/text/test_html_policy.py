@@ -51,6 +51,18 @@ def test_unclosed_tags_lose_no_text(read: Reader, line: str) -> None:
 
 
 @every_reader
+@pytest.mark.parametrize(("start", "line"), [("<ul>", "<li><font>w{0} "), ("<table>", "<tr><td><font>w{0} ")])
+def test_unclosed_items_and_cells_lose_no_text(read: Reader, start: str, line: str) -> None:
+    text = read(start + "".join(map(line.format, range(120))))
+    assert re.findall(r"\bw\d+\b", text) == [f"w{number}" for number in range(120)]
+
+
+@every_reader
+def test_text_after_the_end_of_the_document_is_read(read: Reader) -> None:
+    assert "appendix" in read("<html><body><p>text</p></body></HTML><p>appendix</p>")
+
+
+@every_reader
 def test_text_below_the_depth_limit_of_libxml2_is_read(read: Reader) -> None:
     assert read("<font>ééé " * 3_000).count("ééé") == 3_000
 
@@ -83,8 +95,9 @@ def test_flattening_keeps_exponents_tables_and_escaped_text() -> None:
     [
         "<ul><li>" * MAX_DEPTH + "777" + "</li></ul>" * MAX_DEPTH,
         "<math><mn>777</mn>" + "<msqrt>" * MAX_DEPTH + "</msqrt>" * MAX_DEPTH + "</math>",
+        "<table><tr><td>" * MAX_DEPTH + "777" + "</td></tr></table>" * MAX_DEPTH,
     ],
-    ids=["list", "formula"],
+    ids=["list", "formula", "table"],
 )
 def test_a_notice_replaces_what_cannot_be_flattened(read: Reader, deep: str) -> None:
     text = read(f"before {deep} after")

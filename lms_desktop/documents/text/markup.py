@@ -153,9 +153,11 @@ def read_element(element: Any) -> str:
             return _read_preformatted(element)
         case "code" | "kbd" if element.text_content().strip():
             return f"`{element.text_content()}`"
-        case "table" if not element.xpath(".//pre | .//table"):  # otherwise it only lays out the page
+        case "table" if not element.xpath(".//pre | .//table | .//tr//tr"):  # otherwise it is not a grid
+            outside_cells = _collapse(" ".join(element.xpath("(. | tbody | .//tr)/text()"))).strip()
+            captions = "".join(map(read_element, element.iter("caption")))
             rows = "\n".join(table_row(map(read_element, row)) for row in element.iter("tr"))
-            return f"\n\n{''.join(map(read_element, element.iter('caption')))}{rows}\n\n"
+            return f"\n\n{outside_cells}\n\n{captions}{rows}\n\n"
         case "mfrac":
             return f" {'/'.join(parenthesize(read_element(part).strip()) for part in element)} "
         case "msup" | "msub" | "msubsup" if len(element) > 1:
