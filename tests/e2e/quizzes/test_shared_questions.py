@@ -119,6 +119,17 @@ def test_the_author_is_told_of_revealed_answers_even_after_unpublishing(classroo
         await bulk.unpublish_item(bank.session, plan, await find(bank, "Revision"))
         assert warning in await publish(bank, FINAL, later=True)
 
+        practice = await find(bank, "Revision")
+        assert practice.quiz_draft is not None
+        await publish_quiz_draft(
+            bank,
+            practice.plan_id,
+            practice.quiz_draft.content,
+            publish_at=await bank.session.now_ms() + HOUR,
+            review=KeepSharedQuestions(),
+        )
+        assert warning in await publish(bank, FINAL)
+
     asyncio.run(run())
 
 

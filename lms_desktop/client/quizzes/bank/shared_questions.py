@@ -164,8 +164,9 @@ async def _list_versions(bank: ItemBank, quiz: PlanItem) -> list[QuizQuestions]:
     draft = quiz.quiz_draft.content
     stored = quiz.draft.payload.quiz if isinstance(quiz.draft, Draft) else None
     if stored and quiz.scheduled_at is not None:
-        return [QuizQuestions(quiz, stored.settings.practice, is_scheduled=True)]
-    versions = [QuizQuestions(quiz, draft.plan.settings.practice)]
+        versions = [QuizQuestions(quiz, stored.settings.practice, is_scheduled=True)]
+    else:
+        versions = [QuizQuestions(quiz, draft.plan.settings.practice)]
     if stored and stored.settings.practice and draft.was_readable:  # Unpublishing does not take the key back.
         versions.append(QuizQuestions(quiz, is_practice=True, is_delivered=True))
     return versions
