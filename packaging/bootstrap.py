@@ -18,8 +18,6 @@ goes to `build/setup.log`. Later runs skip finished steps and resume interrupted
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
 
-from __future__ import annotations  # lets an old Python reach the version check
-
 import argparse
 import ctypes.util
 import hashlib
@@ -47,7 +45,7 @@ LOG = ROOT / "build" / "setup.log"
 CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
 MIN_PYTHON = (3, 11)
 MAX_PYTHON = (3, 14)
-OLDEST_SYSTEMS: dict[tuple[str, str], tuple[int, ...]] = {
+OLDEST_SYSTEMS: "dict[tuple[str, str], tuple[int, ...]]" = {
     ("Linux with glibc", "x86_64"): (2, 34),
     ("Linux with glibc", "aarch64"): (2, 39),
     ("Windows", "amd64"): (10,),
@@ -122,7 +120,7 @@ WORKER_PER_CORE = ("-n", "logical", "--maxprocesses", "4", "--dist", "worksteal"
 """Quick tests rarely wait, and each further worker would repeat the collection and load the models again."""
 BACKGROUND_NICENESS = 10
 """The priority of the tutor's indexer and OCR. The full tier uses it too, so as not to starve them of CPU."""
-TIERS: dict[str, dict[str, tuple[str, ...]]] = {
+TIERS: "dict[str, dict[str, tuple[str, ...]]]" = {
     "lint": {"source scans (pytest)": ("--tier", "lint")},
     "quick": {"quick tests (pytest)": (*WORKER_PER_CORE, "--tier", "quick")},
     "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
@@ -166,7 +164,7 @@ class SetupError(Exception):
     """Set-up failed. The message tells the user what to do."""
 
 
-def check_python(version: tuple[int, int], executable: str, which: Callable[[str], str | None]) -> None:
+def check_python(version: "tuple[int, int]", executable: str, which: "Callable[[str], str | None]") -> None:
     """Raise SetupError if `version` is unsupported, suggesting an installed Python that is supported."""
     if MIN_PYTHON <= version <= MAX_PYTHON:
         return
@@ -175,6 +173,14 @@ def check_python(version: tuple[int, int], executable: str, which: Callable[[str
     advice = f"Run this with {alternative}." if alternative else "Install one of them and run this with it."
     current = f"{executable} is {version[0]}.{version[1]}"
     raise SetupError(f"LMS Desktop needs Python 3.{MIN_PYTHON[1]} to 3.{MAX_PYTHON[1]}; {current}. {advice}")
+
+
+# Python 3.6, still `python3` on some supported systems, must get this far. The annotations below would fail.
+try:
+    check_python(sys.version_info[:2], sys.executable, shutil.which)
+except SetupError as unsupported:
+    print(unsupported, file=sys.stderr)
+    sys.exit(2)
 
 
 def current_system() -> tuple[str, str, str]:
@@ -433,13 +439,12 @@ def last_line(output: str) -> str:
 def set_up(extras: frozenset[str], tier: str = "quick") -> None:
     """Install missing system packages, then the project and `extras` into `.venv`.
 
-    The system, Python and free space are checked first, so that nothing is downloaded in vain.
+    The system, the interpreter and free space are checked first, so that nothing is downloaded in vain.
 
     Raises:
         SetupError: A check or a step failed. The next call repeats only the unfinished steps.
     """
     check_system(*current_system())
-    check_python(sys.version_info[:2], sys.executable, shutil.which)
     check_interpreter()
     present = installed_extras() if venv_python().exists() else None
     missing = {"", *extras} if present is None else extras - present
@@ -447,7 +452,8 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
     LOG.unlink(missing_ok=True)
 
     sys.path.append(str(ROOT))  # for the project's list of system libraries
-    if packages := missing_system_packages(tier):
+    packages = missing_system_packages(tier)
+    if packages:
         print(f"LMS Desktop needs these system packages: {' '.join(packages)}", flush=True)
         install_system_packages(packages, as_root=os.geteuid() == 0)
     if missing:
@@ -469,7 +475,8 @@ def demo_extras(arguments: list[str]) -> frozenset[str]:
     parser.add_argument("--web", action="store_true")
     options = parser.parse_known_args(arguments)[0]
     extras = {"web"} if options.web else set()
-    if model := options.model:
+    model = options.model
+    if model:
         extras.add("tutor" if model.startswith("smollm") or "gguf" in model.lower() else "gpu")
     return frozenset(extras)
 

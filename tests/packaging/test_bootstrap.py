@@ -121,8 +121,10 @@ def run(folder: Path, *arguments: str, cwd: Path | None = None) -> subprocess.Co
     return subprocess.run(command, env=environment, cwd=cwd, capture_output=True, text=True, timeout=300)
 
 
-def test_script_parses_on_python_3_8() -> None:
-    ast.parse(SCRIPT.read_text("utf-8"), feature_version=(3, 8))
+def test_script_parses_on_python_3_6() -> None:
+    source = SCRIPT.read_text("utf-8")
+    ast.parse(source, feature_version=(3, 6))
+    assert "from __future__ import annotations" not in source  # a syntax error before Python 3.7
 
 
 @pytest.mark.parametrize("version", [(3, 11), (3, 12), (3, 13), (3, 14)])
