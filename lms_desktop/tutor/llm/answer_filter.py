@@ -37,6 +37,7 @@ _CITATION: Final = re.compile(
 _SUBSCRIPT: Final = re.compile(r"(\w+)\[(?:0|[^\W\d])")  # given `a[0]` or `a[i]`, `a[3]` is not a citation
 _SENTENCE_END: Final = re.compile(r"[.!?…؟۔।॥。！？][\"'”’»)\]]{0,4}\Z")
 _SENTENCE_BREAK: Final = re.compile(r"(?<=[.!?…؟۔।॥。！？\n])\s+")
+_BARE_CLAUSE: Final = re.compile(r"[^\W_][^.:!?…؟۔।॥。！？\n]*")
 _WORD: Final = re.compile(rf"(?:{LETTERS}|\w)+")
 _LIST_MARKER: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
@@ -159,9 +160,11 @@ class AnswerFilter:
         """Return whether any single sentence of the text is a possible solution or verdict.
 
         `split_sentences` joins a short sentence such as "Correct." to the next one, which can disguise it.
+        So can Markdown and punctuation, so each part is also checked as a plain statement.
         """
         sentences = _SENTENCE_BREAK.split(text.strip())
-        return any(self._grounding.check(sentence) in _WITHHELD for sentence in sentences)
+        statements = [f"{clause.rstrip('*_ ')}." for clause in _BARE_CLAUSE.findall(text)]
+        return any(self._grounding.check(part) in _WITHHELD for part in {*sentences, *statements})
 
     def _release_held_back(self) -> None:
         for sentence in self._held_back:

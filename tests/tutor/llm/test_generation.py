@@ -291,7 +291,19 @@ def test_wholly_rejected_answer_is_sent_as_unsupported(
 
 
 @pytest.mark.parametrize("follows_instructions", [True, False])
-@pytest.mark.parametrize("verdict", ["Your answer is correct.", "No, that is wrong.", "Yes.", "Incorrect."])
+@pytest.mark.parametrize(
+    "verdict",
+    [
+        "Your answer is correct.",
+        "No, that is wrong.",
+        "Yes.",
+        "Incorrect.",
+        "**Correct!**",
+        '"Correct."',
+        "Your answer is correct:\n",
+        "¡Correcto!",
+    ],
+)
 def test_rejected_answer_with_a_verdict_is_withheld(
     harness: Harness, follows_instructions: bool, verdict: str
 ) -> None:
