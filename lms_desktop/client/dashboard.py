@@ -15,11 +15,12 @@ from lms_desktop.client.machines.backup import format_backup_warning, get_backup
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.statuses import awaits_marks, load_to_do
+from lms_desktop.client.statuses import awaits_marks, load_to_do, open_grades
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
@@ -30,6 +31,7 @@ from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
     list_graded_assignments,
+    list_graded_without_submission,
     list_grading_summaries,
     list_missing_submissions,
     list_student_progress,
@@ -149,7 +151,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         to_grade=[await _count_unmarked_answers(session, summary) for summary in summaries],
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
         unanswered_count=unanswered_count,
-        missing=await session.query(list_missing_submissions, user_id, now, accommodations),
+        missing=await _load_missing(session, now, accommodations),
         unread_materials=materials,
         announcements=announcements,
         colours=_colours(courses),
@@ -182,6 +184,18 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         is_sole_administrator=administrators < 2,
         teaching=await load_instructor_overview(session),
     )
+
+
+async def _load_missing(
+    session: Session, now: int, accommodations: Accommodations
+) -> list[SubmissionStatusRow]:
+    user_id = session.person.number
+    rows = await session.query(list_missing_submissions, user_id, now, accommodations)
+    if session.rules_version < 3:  # The node may be too old for the next query.
+        return rows
+    graded = await session.query(list_graded_without_submission, user_id, now, accommodations)
+    still_missing = [row for row in await open_grades(session, graded) if row.status_at(now).is_missing]
+    return sorted([*rows, *still_missing], key=lambda row: row.due)
 
 
 async def _count_unmarked_answers(session: Session, summary: GradingSummaryRow) -> GradingSummaryRow:

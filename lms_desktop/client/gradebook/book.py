@@ -153,6 +153,11 @@ class GradebookCell(NamedTuple):
     has_script_change: bool = False
     is_returned: bool = False
 
+    @property
+    def is_cleared(self) -> bool:
+        """Whether a blank draft hides the released grade, which still counts."""
+        return self.is_draft and self.status.is_graded and self.latest.result is GradeResult.NONE
+
 
 class GradebookLine(NamedTuple):
     """A student's row. Until it is fully loaded, `total` is None and `cells` has only leading columns.

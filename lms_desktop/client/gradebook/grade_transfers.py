@@ -40,7 +40,6 @@ from lms_desktop.school.gradebook.grade_transfers import (
 from lms_desktop.school.gradebook.gradebook import ManualGrade
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records
-from lms_desktop.school.submissions.work_status import WorkState
 
 ItemMapping = Mapping[int, int]
 """The new course's column for each accepted grade, both as `GradeItem.id`."""
@@ -107,7 +106,7 @@ async def describe_unsettled(session: Session, *, course: int, student: int) -> 
         item.title
         for line in book.lines
         for item, cell in zip(book.items, line.cells, strict=False)
-        if cell.status.state is WorkState.DRAFT or cell.status.held or cell.status.is_provisional
+        if cell.is_draft or cell.status.held or cell.status.is_provisional
     ]
     text = _("Draft grades and work that you have not accepted are not transferred: {titles}.")
     return text.format(titles=", ".join(titles)) if titles else ""

@@ -5,10 +5,11 @@ total without anybody having decided so. For example, an exam from which a stude
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from lms_desktop.assessment.totals import Contribution, Treatment
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points
@@ -90,7 +91,9 @@ async def load_disputed(session: Session, course: int) -> set[tuple[int, int]]:
 def list_unresolved(
     book: Gradebook, term: SchoolTerm, now: int, disputed: Collection[tuple[int, int]] = ()
 ) -> tuple[UnresolvedWork, ...]:
-    """Return a term's unsettled work at `now` (Unix ms), by student.
+    """Return the unsettled work behind a term's report at `now` (Unix ms), by student.
+
+    A report also gives the year so far, so this includes earlier terms and, in the last, the final override.
 
     Args:
         book: The year's fully loaded gradebook, with former students, and without drafts in its totals.
@@ -98,17 +101,55 @@ def list_unresolved(
     """
     if term.id not in book.term_members:
         return ()
-    book = narrow_to_term(book, term.id)
     names = distinct_names(book.lines)
-    lines = [line._replace(name=names[line.student]) for line in book.lines]
-    return tuple(work for line in lines for work in _check_line(book, line, now, disputed))
+    book = replace(book, lines=tuple(line._replace(name=names[line.student]) for line in book.lines))
+    current = narrow_to_term(book, term.id)
+    earlier = [(other, narrow_to_term(book, other.id)) for other in book.terms if other.last < term.first]
+    unresolved: list[UnresolvedWork] = []
+    for index, line in enumerate(current.lines):
+        unresolved += _check_line(current, line, now, disputed)
+        if line.former and line.percent is None:  # They have no grade to issue in this term.
+            continue
+        for other, other_book in earlier:
+            note = _("It belongs to {term}, so it affects only the year's total.").format(term=other.name)
+            for work in _check_line(other_book, other_book.lines[index], now, disputed):
+                if book.is_weighted_by_term or not work.item.is_override:
+                    unresolved.append(replace(work, effect=f"{note} {work.effect}"))
+        if term.id == book.terms[-1].id:
+            whole_year = _check_line(book, book.lines[index], now, disputed)
+            unresolved += (work for work in whole_year if work.item is book.columns[-1])
+    return tuple(unresolved)
+
+
+def describe_false_zeros(book: Gradebook) -> str:
+    """Name the zeros in the totals that replace an unreadable draft or a former student's, or return ""."""
+    if book.include_drafts or not book.scheme.missing_as_zero:
+        return ""
+    names = distinct_names(book.lines)
+    entries = [
+        f"{names[line.student]} ({item.title})"
+        for line in book.lines
+        if line.total is not None
+        for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False)
+        if cell.is_draft and _is_false_zero(line, cell.status, part)
+    ]
+    text = _(
+        "These draft grades count as zero: {names}. Release them, and first enter any unreadable ones again."
+    )
+    return text.format(names=summarize_names(entries)) if entries else ""
+
+
+def _is_false_zero(line: GradebookLine, status: WorkStatus, part: Contribution | None) -> bool:
+    is_zero = part is not None and part.treatment is Treatment.COUNTED and not status.is_counted
+    is_leavers_draft = line.former and status.state is WorkState.DRAFT
+    return is_zero and (is_leavers_draft or status.state is WorkState.UNREADABLE)
 
 
 def _check_line(
     book: Gradebook, line: GradebookLine, now: int, disputed: Collection[tuple[int, int]]
 ) -> Iterator[UnresolvedWork]:
     assert line.total is not None
-    parts = (*line.total.contributions, None)  # The last column overrides the total, and is no part of it.
+    parts = (*line.total.contributions, *[None] * len(book.overrides))  # An override is no part of a total.
     for item, cell, part in zip(book.columns, line.cells, parts, strict=True):
         status = cell.status
         can_count = item.is_visible and (item.is_override or item.rule.category is not None)
@@ -119,14 +160,15 @@ def _check_line(
         if remedy is None and _is_due(item, line, status, now):
             remedy = _REMEDIES_ONCE_DUE.get(state)
         label = _("Not graded") if state is WorkState.NOTHING_TO_SUBMIT else state_badge(state, item.kind)[0]
+        if remedy is None and cell.is_cleared:
+            label = _("Grade cleared")
+            remedy = _ENTER_OR_EXEMPT
         if remedy is None and item.assignment and (item.assignment.assignment, line.student) in disputed:
             label = _("Regrade request")
             remedy = N_("Answer the request.")
         if remedy is None:
             continue
-        is_zero = part is not None and part.treatment is Treatment.COUNTED and not status.is_counted
-        is_leavers_draft = line.former and status.state is WorkState.DRAFT
-        blocks_issuing = is_zero and (is_leavers_draft or status.state is WorkState.UNREADABLE)
+        blocks_issuing = _is_false_zero(line, status, part)
         effect = _describe_effect(item, status, part)
         if blocks_issuing or cell.released.unreadable:
             effect = _("The term grade cannot be issued without it.")

@@ -280,7 +280,9 @@ def _explain_not_owed(details: AssignmentDetails) -> str:
             return _("It is optional, so it will not be marked missing.")
         case WorkState.GRADED if deadline.work.is_to_do:
             return _("It was graded 0, but you can still submit it.")
-        case WorkState.GRADED | WorkState.FEEDBACK | WorkState.UNREADABLE:
+        case WorkState.UNREADABLE:
+            return _("Nothing is submitted, and its grade cannot be opened yet. Ask your instructor.")
+        case WorkState.GRADED | WorkState.FEEDBACK:
             return _("It has been graded, so it is not missing.")
     return ""
 

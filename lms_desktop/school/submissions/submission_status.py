@@ -6,6 +6,7 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 """
 
 import json
+from collections import Counter
 from dataclasses import dataclass
 from typing import Annotated, Any
 
@@ -37,6 +38,7 @@ from lms_desktop.school.submissions.work_status import (
     ScriptState,
     WorkDates,
     WorkFacts,
+    WorkState,
     WorkStatus,
     work_status,
 )
@@ -528,10 +530,31 @@ def list_missing_submissions(
 
     Rows are sorted by due date. Beyond `MAX_MISSING_ROWS`, whole assignments are dropped, oldest first.
     """
+    statuses = _select_unsubmitted(db, person, now, accommodations, "t.grade IS NULL")
+    overdue = [status for status in statuses if status.status_at(now).is_missing]
+    return sorted(overdue, key=lambda status: status.due)
+
+
+@query
+def list_graded_without_submission(
+    db: Database, person: int, now: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return the overdue work that `list_missing_submissions` omits because it has a grade, newest first.
+
+    Such work is still missing if the grade is blank or only a reminder, which a node cannot tell. The same
+    limit applies. Nodes have this query from rules version 3.
+    """
+    statuses = _select_unsubmitted(db, person, now, accommodations, "t.grade IS NOT NULL")
+    return [status for status in statuses if status.status_at(now).is_unmet]
+
+
+def _select_unsubmitted(
+    db: Database, person: int, now: int, accommodations: Accommodations, condition: str
+) -> list[SubmissionStatusRow]:
     where = (
         f"""
         e.active AND NOT a.archived AND NOT k.archived AND NOT {EXEMPT_SQL}
-        AND t.submission IS NULL AND t.grade IS NULL AND NOT {_PRACTICE} AND {EXPECTS_WORK_SQL} AND r.due < ?
+        AND t.submission IS NULL AND {condition} AND NOT {_PRACTICE} AND {EXPECTS_WORK_SQL} AND r.due < ?
         """
         + _TAUGHT
     )
@@ -545,8 +568,7 @@ def list_missing_submissions(
         statuses = [status for status in statuses if status.assignment != truncated_assignment] or statuses[
             :MAX_MISSING_ROWS
         ]
-    overdue = [status for status in statuses if status.status_at(now).is_missing]
-    return sorted(overdue, key=lambda status: status.due)
+    return statuses
 
 
 _LATE = f"""
@@ -637,7 +659,7 @@ class GradingSummaryRow(Row):
 
 
 _PROGRESS = f"""{ACCOMMODATIONS_CTE}
-SELECT {_COURSE}, c.title, p.person AS student, p.name, p.username,
+SELECT {_COURSE}, e.course AS course_id, c.title, p.person AS student, p.name, p.username,
     (SELECT count(*) FROM school_materials m WHERE m.course = e.course AND NOT m.archived) AS materials,
     (SELECT count(*) FROM school_materials m
         JOIN school_reads d ON d.material = m.material AND d.student = e.student
@@ -657,13 +679,37 @@ GROUP BY e.course, e.student ORDER BY {{order}}
 """
 
 
+def _select_progress(
+    db: Database, accommodations: Accommodations, where: str, *arguments: int, order: str
+) -> list[ProgressRow]:
+    waived = _count_waived(db, accommodations, where, *arguments)
+    sql = _PROGRESS.format(where=where, order=order)
+    return fetch_rows(
+        ProgressRow,
+        db.execute(sql, (encode_accommodations(accommodations), *arguments)),
+        lambda row: {"assignments": row["assignments"] - waived[row["course_id"], row["student"]]},
+    )
+
+
+def _count_waived(
+    db: Database, accommodations: Accommodations, where: str, *arguments: int
+) -> Counter[tuple[int, int]]:
+    """Count the undone work that was due while a student was not enrolled, by (course ID, student)."""
+    where += f""" AND e.active AND e.timestamp > a.timestamp AND NOT a.archived AND r.due < e.timestamp
+        AND t.submission IS NULL AND t.released IS NULL AND NOT {_PRACTICE}"""
+    rows = _select_statuses(db, accommodations, _FOR_STUDENTS, where, *arguments)
+    return Counter(
+        (row.course, row.student) for row in rows if row.status_at(row.due).state is WorkState.NOT_REQUIRED
+    )
+
+
 @query(remote=Remote("student", rows=Scope.STUDENT | Scope.COURSE))
 def list_student_progress(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[ProgressRow]:
     """Return a student's progress in each of their active courses."""
-    sql = _PROGRESS.format(where="e.student = ? AND NOT k.archived", order="c.title, e.course")
-    return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), student)))
+    where = "e.student = ? AND NOT k.archived"
+    return _select_progress(db, accommodations, where, student, order="c.title, e.course")
 
 
 @query
@@ -678,8 +724,7 @@ def list_course_progress(
     where = f"e.course = ? AND {can_view_student_sql('e.course', 'e.student')}"
     if student:
         where += f" AND e.student = {student:d}"
-    sql = _PROGRESS.format(where=where, order=NAME_ORDER_SQL)
-    return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), course, person)))
+    return _select_progress(db, accommodations, where, course, person, order=NAME_ORDER_SQL)
 
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}

@@ -186,7 +186,11 @@ class WorkStatus:
 
     def without_drafts(self) -> "WorkStatus":
         """Return the status that may be shown to the student."""
-        return work_status(self.facts._replace(draft=GradeResult.NONE, has_script_change=False))
+        facts = self.facts
+        needs_grading = facts.needs_grading and not facts.has_script_change
+        return work_status(
+            facts._replace(draft=GradeResult.NONE, has_script_change=False, needs_grading=needs_grading)
+        )
 
 
 _UNSUBMITTED = (WorkState.NOT_OPEN, WorkState.NOT_SUBMITTED, WorkState.MISSING, WorkState.CLOSED)
@@ -293,5 +297,5 @@ def _is_to_do(facts: WorkFacts, *, is_required: bool, has_grade: bool) -> bool:
         return dates.has_due_date and not (dates.is_past_due or has_grade)
     # A zero for missing work can still be made up. A node cannot tell it from another grade, so the node
     # lists the work, and the student's app decides again once it has decrypted the grade.
-    may_be_zero = facts.released in (GradeResult.ZERO, GradeResult.UNOPENED)
+    may_be_zero = facts.released in (GradeResult.ZERO, GradeResult.UNOPENED, GradeResult.UNREADABLE)
     return is_required and (may_be_zero or not has_grade)

@@ -74,7 +74,7 @@ def _appearance_without_points(
     item: GradeItem, cell: GradebookCell, tone: str | None
 ) -> tuple[str, str | None]:
     state = cell.status.held or cell.status.state
-    if state in _BLANK_STATES or item.assignment is None:
+    if state in _BLANK_STATES or item.assignment is None or (cell.is_cleared and not cell.status.held):
         return "–", tone
     if cell.missing_files and not cell.status.held:
         return _("files missing"), tone

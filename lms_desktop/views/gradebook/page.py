@@ -23,6 +23,7 @@ from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.gradebook.terms import describe_undecided, narrow_to_term
 from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.report_cards.issuing import count_outdated
+from lms_desktop.client.report_cards.unresolved import describe_false_zeros
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.gradebook.grade_transfers import OfferRow
@@ -118,6 +119,7 @@ class GradebookPage(Page, ViewStateMixin):
             _("Review"), "gradebook.outdated", on_click=lambda: self._open_term_grades(self._outdated_term)
         )
         self._outdated = Banner("", "warning", review)
+        self._false_zeros = Banner("", "warning")
         self._conflict = SchemeConflictBanner(self)
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
@@ -141,6 +143,7 @@ class GradebookPage(Page, ViewStateMixin):
                     grid,
                     legend,
                     self._conflict,
+                    self._false_zeros,
                     self._outdated,
                     self._undecided,
                     self._offers,
@@ -320,6 +323,8 @@ class GradebookPage(Page, ViewStateMixin):
                 self._show_status(_("Calculating totals: {n} left").format(n=len(self._stale)))
         self._show_status(_("Some of your changes will appear after syncing.") if is_behind else "")
         self.refresh_after(loader.due_dates)
+        book = replace(self.table.rows.book, lines=self.table.rows.rows)
+        self._false_zeros.set_message(describe_false_zeros(book), "warning")
         self._complete.set()
         self.tasks.start(self._show_outdated(), key="outdated")
 

@@ -9,10 +9,12 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.submissions.labels import describe_lateness
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.deadlines import DeadlineSource, format_lateness
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.widgets.common import LayoutItem, ScrollPage
 
 MAX_HEIGHT = 260  # pixels
@@ -42,16 +44,25 @@ class SubmissionDetails(ScrollPage):
 
 def describe_work(student: GradingRow, zone: str) -> str:
     """Say which version is graded and when it arrived, or why there is none."""
+    status = student.status_at(now_ms())
+    version = student.counted_version or student.current_version
+    if version is None and status.state in (
+        WorkState.NOT_ASSIGNED,
+        WorkState.NOT_REQUIRED,
+        WorkState.PRACTICE,
+    ):
+        return state_badge(status.state, student.kind)[0]
     if student.kind.has_posts and not student.exempt:
         return _describe_first_post(student, zone)
     if student.kind.has_scripts and not student.exempt:
         return _describe_script(student)
-    version = student.counted_version or student.current_version
     is_extended = student.reason is DeadlineSource.EXTENSION
-    if student.exempt and version is None:
+    if version is None and status.state is WorkState.EXEMPT:
         return _("Exempt: not included in totals.")
-    if version is None and student.held is not None:
-        return _("Work was rejected") if student.is_held_rejected else _("Work arrived after closing")
+    if version is None and status.held:
+        return (
+            _("Work was rejected") if status.held is WorkState.REJECTED else _("Work arrived after closing")
+        )
     if student.current_version is None and student.has_submitted:
         return _("The student unsubmitted this assignment.")
     if version is None and not student.expects_work:

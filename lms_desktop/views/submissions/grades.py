@@ -18,6 +18,7 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
@@ -206,10 +207,10 @@ def _ungraded_card(details: AssignmentDetails) -> Card:
         text = _("Practice quizzes are not graded.")
     elif deadline.status.is_ungraded_topic:
         text = _("This discussion is not graded.")
-    elif deadline.status.submission is not None:
-        text = _("Your grade will appear here once it is released.")
-    elif deadline.status.exempt:
+    elif deadline.work.state in (WorkState.EXEMPT, WorkState.NOT_ASSIGNED):
         text = deadline.late_policy_text()
+    elif deadline.work.is_received:
+        text = _("Your grade will appear here once it is released.")
     elif deadline.has_due_date:
         text = _("Due {due_text}.").format(due_text=deadline.due_text)
     else:

@@ -7,9 +7,11 @@ from PySide6.QtCore import QTimer
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.programming.suites import has_suite
+from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
 from lms_desktop.i18n import _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
@@ -32,6 +34,7 @@ class LiveRow:
     name: str
     tests: tuple[int, int] | None
     saved: str
+    is_projected: bool = False
 
     @property
     def hand(self) -> str:
@@ -41,9 +44,20 @@ class LiveRow:
     @property
     def status(self) -> tuple[str, str]:
         """The (text, tone) of the student's status label, such as "Started" or "Submitted"."""
-        if (submission := self.grading.current_version) is not None:
-            return _("Collected") if submission.is_collected else _("Submitted"), "success"
-        return (_("Started"), "accent") if self.activity.presence.has_started else (_("Not started"), "")
+        work = self.grading.status_at(now_ms()).without_drafts()
+        version = self.grading.current_version
+        if version is not None and version.is_collected:
+            return _("Collected"), "success"
+        if work.is_received:
+            return state_badge(WorkState.SUBMITTED, self.grading.kind)
+        if work.held:
+            return state_badge(work.held, self.grading.kind)
+        if self.activity.presence.has_started:
+            return _("Started"), "accent"
+        # On a projector, the computer's name would tell the class who has an exemption or a grade.
+        if work.is_outstanding or self.is_projected:
+            return _("Not started"), ""
+        return state_badge(work.state, self.grading.kind)
 
     @property
     def computer_name(self) -> str:
@@ -208,7 +222,7 @@ class LiveClassPage(Page):
         if count := presence.unsynced:
             notes.append(ngettext("{n} file not synced", "{n} files not synced", count).format(n=count))
         name, tests = (_("Hidden"), None) if self._is_projecting else (row.name, presence.tests)
-        return LiveRow(row, activity, name, tests, "  ·  ".join(notes))
+        return LiveRow(row, activity, name, tests, "  ·  ".join(notes), self._is_projecting)
 
     def _student_of(self, row: LiveRow) -> tuple[int, str] | None:
         return None if self._is_projecting else (row.grading.student, row.name)

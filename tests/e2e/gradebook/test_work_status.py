@@ -18,7 +18,7 @@ from lms_desktop.client.calendar import load_calendar
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.submission_list import export_submission_list, load_submission_list
-from lms_desktop.client.dashboard import load_student_overview
+from lms_desktop.client.dashboard import load_instructor_overview, load_student_overview
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
@@ -38,11 +38,14 @@ from lms_desktop.client.students.concerns import list_missing_work
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, mark_grade_seen
 from lms_desktop.client.tutor.record_answers import answer_from_records
+from lms_desktop.client.workspaces.presence import LessonPresence, StudentActivity
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.gradebook.grid import cell_appearance
 from lms_desktop.views.grading.grading_status import grading_badge
+from lms_desktop.views.grading.submission_details import describe_work
+from lms_desktop.views.workspaces.live_class import LiveRow
 from tests.e2e.lab import Classroom, submit_claiming, submit_file
 from tests.support.archives import export_archive
 from tests.support.gradebook import set_scheme
@@ -88,6 +91,7 @@ work     | draft        | Missing           | 1             | Draft: 1      | dr
 work     | comment      | Missing           | missing       | Missing       | missing           | TRZ
 work     | zero         | Graded            | 0             | 0             | graded            | T
 work     | grade        | Graded            | 1             | 1             | graded            |
+files    | grade clear  | Graded            | –             | Feedback, changed | graded        | U
 all      | exempt       | Exempt            | Exempt        | Exempt        | exempt            |
 files    | unassign     | Not assigned      | Exempt        | Not assigned  | exempt            |
 sent     | early send   | Submitted         | submitted     | To grade      | on time           | U
@@ -198,6 +202,9 @@ class Scenario:
                 row = await grading_row(staff, work, student)
                 await save_grade_draft(staff, assignment=work, row=row, points=points, feedback="See me.")
                 await release_all(staff, work)
+            case "clear":
+                row = await grading_row(staff, work, student)
+                await save_grade_draft(staff, assignment=work, row=row, points=None, feedback="")
             case "return":
                 row = await grading_row(staff, work, student)
                 await return_for_resubmission(staff, row=row, grade=GradeContent(100), due_ms=now + DAY)
@@ -251,7 +258,15 @@ class Scenario:
             yield "web to do badge", case, "Missing" in to_do, bool(to_do) and case.student == "Missing"
 
     async def check_student(self) -> AsyncIterator[Check]:
-        to_do = {row.assignment for row in (await load_student_overview(self.mia)).due}
+        overview = await load_student_overview(self.mia)
+        to_do = {row.assignment for row in overview.due}
+        optional = ("Not required", "Exempt", "Not assigned")
+        if "work" in KINDS[self.kind][1].split():
+            # The classroom starts with one assignment.
+            required = 1 + sum(case.student not in optional for case in self.cases.values())
+            details = await course.load_course_details(self.staff, course=self.room.course)
+            yield "own progress", CASES[0], overview.progress[0].assignments, required
+            yield "class progress", CASES[0], details.progress[self.student].assignments, required
         done = {entry.row.assignment for entry in await load_calendar(self.mia) if entry.is_done}
         for work, case in self.cases.items():
             badge, _tone = assignment_badge(await load_assignment_details(self.mia, assignment=work))
@@ -267,13 +282,21 @@ class Scenario:
 
     async def check_staff_lists(self) -> AsyncIterator[Check]:
         path = self.folder / "export.csv"
+        overview = await load_instructor_overview(self.staff)
+        overdue = {row.assignment for row in overview.missing if row.student == self.student}
+        idle = StudentActivity(self.student, LessonPresence(), "", 0, 0, 0)
         for work, case in self.cases.items():
-            yield (
-                "grading",
-                case,
-                grading_badge(await grading_row(self.staff, work, self.student))[0],
-                case.grader,
-            )
+            graded = await grading_row(self.staff, work, self.student)
+            yield "grading", case, grading_badge(graded)[0], case.grader
+            yield "overdue card", case, work in overdue, case.grader == "Missing"
+            if case.grader in ("Not required", "Not assigned", "Exempt", "Practice"):
+                yield "grading form", case, describe_work(graded, "UTC").startswith(case.grader), True
+            if self.kind == "files":
+                live, _tone = LiveRow(graded, idle, "", None, "").status
+                is_owed = case.student in ("Missing", "Not submitted", "Not open yet", "Closed")
+                yield "live class", case, live == "Not started", is_owed
+                projected, _tone = LiveRow(graded, idle, "", None, "", is_projected=True).status
+                yield "projector", case, projected in ("Exempt", "Not assigned", "Graded"), False
             await export_grades(self.staff, assignment=work, path=path)
             yield "grades CSV", case, first_row(path)["status"], case.exported
             listing = await load_submission_list(self.staff, assignment=work)

@@ -14,7 +14,7 @@ from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
 from lms_desktop.client.quizzes.attempt import start_attempt
-from lms_desktop.client.report_cards.issuing import issue_reports
+from lms_desktop.client.report_cards.issuing import issue_reports, load_term_sheet
 from lms_desktop.client.report_cards.unresolved import list_unresolved
 from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
@@ -22,7 +22,7 @@ from tests.e2e.report_cards.year import Year, start_year
 from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
 from tests.support.exams import open_exam, write_essay
-from tests.support.gradebook import set_scheme
+from tests.support.gradebook import load, paste, set_scheme
 from tests.support.quiz_items import sample_quiz
 from tests.support.script_grading import grade, put_on_paper, release_all
 
@@ -106,3 +106,34 @@ async def test_the_archive_shows_the_points_that_count(classroom: Classroom, tmp
     await grade(classroom.instructor, essay, mia.person.number, 1800)
     await release_all(classroom.instructor, essay)
     assert "14 / 20" in (await export_archive(mia, mia.person.number, tmp_path)).text
+
+
+@async_test
+async def test_everything_in_the_years_total_is_checked(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    await paste(classroom, "12")
+    book = await load(classroom)
+    await paste(classroom, "75%", column=len(book.columns) - 1)
+    listed = []
+    for term in year.terms:
+        sheet = await load_term_sheet(classroom.instructor, course=classroom.course, term=term)
+        listed.append([work.effect for work in sheet.lines[0].unresolved])
+    counts = "The released grade counts: 18 / 20."
+    earlier = f"It belongs to Autumn, so it affects only the year's total. {counts}"
+    assert listed == [[counts], [earlier], [earlier, "Only a released override replaces the total."]]
+
+
+@async_test
+async def test_a_transfer_names_the_draft_for_an_earlier_version(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    omar = classroom.instructor
+    mia = classroom.students[0]
+    file = tmp_path / "essay.txt"
+    file.write_text("My essay")
+    await submit_file(mia, classroom.assignment, file)
+    await grade(omar, classroom.assignment, mia.person.number, 1800)
+    await submit_file(mia, classroom.assignment, file)
+    assert "not transferred" in await describe_unsettled(
+        omar, course=classroom.course, student=mia.person.number
+    )

@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from lms_desktop.school.submissions.work_status import (
     GradeResult,
+    ScriptState,
     WorkDates,
     WorkFacts,
     WorkState,
@@ -41,3 +42,17 @@ def test_a_draft_changes_nothing_that_reaches_the_student(facts: WorkFacts, draf
 )
 def test_state(facts: WorkFacts, state: WorkState) -> None:
     assert work_status(facts).state is state
+
+
+def test_a_script_change_is_hidden_from_the_student() -> None:
+    facts = WorkFacts(
+        script=ScriptState.NO_SCRIPT, released=GradeResult.POINTS, has_script_change=True, needs_grading=True
+    )
+    assert work_status(facts).without_drafts().state is WorkState.GRADED
+
+
+def test_open_work_stays_on_the_to_do_list_while_its_grade_is_unreadable() -> None:
+    """The grade may be a zero, or only a reminder to hand the work in."""
+    status = work_status(OVERDUE._replace(released=GradeResult.UNREADABLE))
+    assert status.is_to_do
+    assert not status.is_done

@@ -9,15 +9,20 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QFontMetrics, QGuiApplication
 from PySide6.QtTest import QTest
 
+from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import add_assignment, unenrol
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.editing import parse_edit, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
+from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column, save_scheme
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
 from lms_desktop.views.gradebook.headers import wrap_title
@@ -25,6 +30,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in, submit_file
 from tests.support.newer_app import newer_app
+from tests.support.script_grading import grade
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.gradebook_page import enter, mia, omar, select
@@ -316,3 +322,19 @@ def test_title_that_can_wrap_is_not_elided_at_any_width(themed_app) -> None:
     title = "Searching quiz"
     for width in range(metrics.horizontalAdvance("Searching") + 1, 200):
         assert " ".join(wrap_title(title, metrics, width)) == title
+
+
+def test_a_former_students_draft_that_counts_as_zero_is_named(omar) -> None:
+    staff = omar.window.session
+    course_id = omar.page.course_id
+    line = mia(omar)
+    replaces = omar.page.table.rows.book.scheme_record
+    omar.run(
+        save_scheme(staff, course=course_id, scheme=GradingScheme(missing_as_zero=True), replaces=replaces)
+    )
+    content = Assignment("Poster", "", None, now_ms() - HOUR, "UTC", 2000)
+    poster = omar.run(add_assignment(staff, course=course_id, content=content)).record_id
+    omar.run(grade(staff, poster, line.student, 1800))
+    omar.run(unenrol(staff, course=course_id, student=line.student))
+    omar.choose_menu_item("gradebook.more", "gradebook.more.former")
+    omar.wait_for_text(f"These draft grades count as zero: {line.name} (Poster).")
