@@ -89,7 +89,7 @@ class CropQueuePage(Page, Generic[V]):
         self.scoring = BackgroundScoring(self, route.key)
         self.results: QuizResults
         self.crops: list[QueuedCrop[V]] = []
-        self._questions: Sequence[ScriptQuestion] = ()
+        self._script_questions: Sequence[ScriptQuestion] = ()
         self._index = 0  # `len(crops)` at the end of the queue
         self._hides_names = False
         self._shown: Hashable = None
@@ -167,13 +167,13 @@ class CropQueuePage(Page, Generic[V]):
         self.results = results
         self._quiz_title.set_full_text(results.quiz.title)
         self.show_next_step(questions)
-        self._questions = questions
+        self._script_questions = questions
         self.relist()
         self.scoring.request()
 
     def relist(self) -> None:
         """Call `list_crops` again, and stay on the current crop if it is still listed."""
-        crops = [self._unloaded.get(crop.key, crop) for crop in self.list_crops(self._questions)]
+        crops = [self._unloaded.get(crop.key, crop) for crop in self.list_crops(self._script_questions)]
         self.crops = crops
         keys = [crop.key for crop in crops]
         if self._shown in keys:
