@@ -452,7 +452,9 @@ class StudentDashboard(DashboardPage):
         )
         reading = _("Materials read: {read} of {materials}").format(read=item.read, materials=item.materials)
         title = label(item.title, "strong", wrap=True)
-        details = vbox(title, bar, label(work, "small", wrap=True), label(reading, "small", wrap=True), gap=4)
+        # Tests on paper are not counted, so a course with only those would claim that nothing was graded.
+        submissions = [bar, label(work, "small", wrap=True)] if item.assignments else []
+        details = vbox(title, *submissions, label(reading, "small", wrap=True), gap=4)
         return wrap_layout(
             hbox(vbox(self.course_icon("book", item.course), None), details, gap=12, stretch=1)
         )

@@ -93,6 +93,8 @@ def format_score(entry: StudentGradeEntry) -> str:
 
 def format_released_grade(grade: ReleasedGrade) -> str:
     """Format a grade before any late deduction, as in "7 of 10" or "Complete"."""
+    if not grade.is_readable:
+        return _("Not available yet")
     if grade.content.points is None or grade.grading is not GradingType.POINTS:
         return format_grade(grade.content.points, grade.grading)
     return _("{points} of {maximum}").format(

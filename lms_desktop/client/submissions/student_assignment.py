@@ -14,7 +14,7 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, U
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.statuses import open_grades
+from lms_desktop.client.statuses import load_grade_results, open_grades
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.scores import count_own_grades
@@ -43,6 +43,7 @@ from lms_desktop.school.submissions.submissions import (
     SubmissionWithdraw,
     list_submission_versions,
 )
+from lms_desktop.school.submissions.work_status import GradeResult
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import Record, decode
 
@@ -62,6 +63,7 @@ class ReleasedGrade:
         annotated_versions: The submissions that have released annotations, newest first.
         late_penalty: The hundredths of a point that the course total deducts from `content.points`.
         is_for_earlier_version: The student's current submission is not the one that counts.
+        is_readable: False until staff have encrypted the grade to the student's current keys.
     """
 
     row: GradeRow
@@ -72,6 +74,7 @@ class ReleasedGrade:
     grading: GradingType = GradingType.POINTS
     late_penalty: int = 0
     is_for_earlier_version: bool = False
+    is_readable: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,6 +265,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
         if row.grade == status.released:
             has_earlier_grade = any(old.submission == row.submission for old in history[position + 1 :])
             (grade,) = await count_own_grades(session, [(row, status)])
+            results = await load_grade_results(session, [row.grade] if grade.content.points is None else [])
             return ReleasedGrade(
                 row,
                 grade.content,
@@ -272,6 +276,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
                 grade.late_penalty,
                 is_for_earlier_version=row.submission is not None
                 and status.submission not in (None, row.submission),
+                is_readable=results.get(row.grade) is not GradeResult.UNREADABLE,
             )
     return None
 

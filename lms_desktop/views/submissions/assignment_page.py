@@ -420,10 +420,11 @@ class AssignmentPreviewPage(AssignmentPage):
 def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -> Card:
     """Build a card with a released grade's score, feedback, grader and returned files."""
     content = grade.content
+    is_unscored = grade.is_readable and content.points is None
     byline = f"{grade.row.author_name}, {format_datetime(grade.row.released or 0, context.zone, now_ms())}"
     header = hbox(
         vbox(
-            label(_("NOT SCORED") if content.points is None else _("GRADE"), "eyebrow"),
+            label(_("NOT SCORED") if is_unscored else _("GRADE"), "eyebrow"),
             label(format_released_grade(grade), "display"),
             gap=0,
         ),
