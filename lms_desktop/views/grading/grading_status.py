@@ -21,6 +21,10 @@ def grading_badge(student: GradingRow) -> Badge:
     status = student.status_at(now_ms())
     state = status.held or status.state
     match state:
+        case WorkState.HELD | WorkState.REJECTED | WorkState.RETURNED | WorkState.SCRIPT_CHANGED:
+            return state_badge(state, student.kind)
+        case _ if _is_partly_graded(student):
+            return _("Partly graded"), "accent"
         case WorkState.DRAFT | WorkState.GRADED | WorkState.FEEDBACK:
             return _grade_badge(student, state)
         case WorkState.SUBMITTED | WorkState.LATE if not student.is_ungraded_topic:
@@ -36,6 +40,14 @@ def grading_badge(student: GradingRow) -> Badge:
     return state_badge(state, student.kind)
 
 
+def _is_partly_graded(student: GradingRow) -> bool:
+    """Return whether staff have scored some rubric criteria of the current work, but it has no total yet."""
+    grade = grade_content(student)
+    if student.released is not None or student.is_outdated or awaits_marks(grade):
+        return False
+    return grade.points is None and any(score.selection for score in grade.scores)
+
+
 def _grade_badge(student: GradingRow, state: WorkState) -> Badge:
     grade = grade_content(student)
     points = format_grade(grade.points, student.grading)
@@ -43,8 +55,6 @@ def _grade_badge(student: GradingRow, state: WorkState) -> Badge:
         if state is WorkState.DRAFT or grade.is_blank:
             return _("{points}, changed").format(points=points), "warning"
         return points, "success"
-    if grade.points is None and any(score.selection for score in grade.scores):
-        return _("Partly graded"), "accent"
     return _("Draft: {points}").format(points=points), "warning"
 
 

@@ -203,7 +203,7 @@ def test_closed_assignment_honours_extensions_and_exemptions(
         await extensions.set_exemption(
             instructor, assignment=assignment, students=[second.person.number], exempt=False, reason=""
         )
-        assert (await states())[second.person.number][0] is WorkState.MISSING
+        assert (await states())[second.person.number][0] is WorkState.REJECTED  # staff can still accept it
         await extensions.close_assignment(instructor, assignment=assignment, closed=False)
         await submit_file(second, assignment, file)
         assert (await states())[second.person.number][0] is WorkState.LATE

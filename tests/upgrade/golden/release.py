@@ -159,9 +159,10 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
             for scored in attempt.responses
         ]
     for row in (await load_grading_list(staff, assignment=ids["essay"])).rows:
-        seen[f"essays of {row.name}"] = [
-            await _hash_files(await open_submission(staff, version=version)) for version in row.versions
-        ]
+        if row.versions:  # A student who works on paper has a grade, but no submission.
+            seen[f"essays of {row.name}"] = [
+                await _hash_files(await open_submission(staff, version=version)) for version in row.versions
+            ]
         if grade := row.latest_grade:
             returned = grade.returned and await _hash_files(
                 await returned_files.open_returned_files(staff, grade.returned)

@@ -10,6 +10,7 @@ from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.assignments import GradingType, SubmissionType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.coursework.pages import choose_submission_type, open_coursework, open_new, switch_to
@@ -56,7 +57,7 @@ def test_reading_is_ungraded_listed_until_its_date_and_never_missing(open_app) -
 
     open_coursework(omar, row.assignment, Tab.SUBMISSIONS)
     listing = omar.page.submission_list.submission_list
-    assert [listing.state(status).value for status in listing.statuses] == ["nothing_to_submit"]
+    assert [listing.state(status) for status in listing.statuses] == [WorkState.NOTHING_TO_SUBMIT]
     switch_to(omar, Tab.DETAILS)
     assert "marked late" not in omar.visible_text(omar.page)
     grading = shown(omar, Route("grading", row.assignment))

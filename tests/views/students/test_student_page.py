@@ -124,7 +124,7 @@ def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
     omar.press("header.back")
     assert "Lab report" not in omar.visible_text()
     omar.press("header.back")
-    listed = {(row.student, row.reasons.course) for row in omar.page.table.rows.rows}
+    listed = {(row.student, concerns.course) for row in omar.page.table.rows.rows for concerns in row.courses}
     assert listed
     assert (line.student, book.course.course) not in listed
 

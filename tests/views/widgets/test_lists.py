@@ -34,7 +34,7 @@ NOW = 1_800_000_000_000
 
 @pytest.fixture
 def context(themed_app) -> Any:
-    session: Any = SimpleNamespace(person=SimpleNamespace(name="Mia Larsen"), school="Harbour School")
+    session: Any = SimpleNamespace(person=SimpleNamespace(name="Mia Larsen", key=1), school="Harbour School")
     attention = AttentionTracker(session)
     return SimpleNamespace(session=session, messages=Notifier(), zone="Europe/Oslo", attention=attention)
 
