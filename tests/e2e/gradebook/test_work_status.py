@@ -292,10 +292,10 @@ class Scenario:
             if case.grader in ("Not required", "Not assigned", "Exempt", "Practice"):
                 yield "grading form", case, describe_work(graded, "UTC").startswith(case.grader), True
             if self.kind == "files":
-                live, _tone = LiveRow(graded, idle, "", None, "").status
+                live, _tone = LiveRow(graded, idle, "", (0, 0), "").status
                 is_owed = case.student in ("Missing", "Not submitted", "Not open yet", "Closed")
                 yield "live class", case, live == "Not started", is_owed
-                projected, _tone = LiveRow(graded, idle, "", None, "", is_projected=True).status
+                projected, _tone = LiveRow(graded, idle, "", (0, 0), "", is_projected=True).status
                 yield "projector", case, projected in ("Exempt", "Not assigned", "Graded"), False
             await export_grades(self.staff, assignment=work, path=path)
             yield "grades CSV", case, first_row(path)["status"], case.exported
