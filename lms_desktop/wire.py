@@ -179,7 +179,7 @@ def _encoded_fields(record: Record) -> list[object]:
     return fields
 
 
-_SCALARS: Final = frozenset({int, str, bytes, bool})
+_SCALARS: Final = frozenset({int, str, bytes, bool, msgspec.Raw})
 
 
 def _omit_unused_fields(value: object) -> object:

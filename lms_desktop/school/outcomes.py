@@ -114,7 +114,9 @@ class Outcome(IntEnum):
     TOO_MANY_COHORTS = 361
     COHORT_FULL = 362
     NO_TUTOR_GROUP = 240
+    MEMBERSHIP_CHANGED = 770
     SUBMISSION_TOO_LARGE = 112
+    TERM_CLOSED = 780
     UNKNOWN_SECTION = 113
     PLAN_FULL = 430
 
@@ -129,6 +131,15 @@ class Outcome(IntEnum):
     EPOCH_OUT_OF_ORDER = 121
     TERMS_OVERLAP = 235
     TOO_MANY_TERMS = 236
+    PROVISIONAL_KEY = 790
+    UNKNOWN_YEAR = 760
+    YEAR_FINISHED = 761
+    YEARS_OVERLAP = 762
+    WRONG_YEAR = 763
+    YEAR_IN_USE = 764
+    TERM_OUTSIDE_YEAR = 765
+    COURSE_HAS_CLASS = 766
+    COURSE_HAS_GRADES = 767
 
     # The ledger itself.
     UNKNOWN_ENTRY = 122
@@ -187,6 +198,12 @@ class Outcome(IntEnum):
     HAS_SCANS = 615
     SCRIPT_CONFIRMED = 616
     RELEASE_OUTDATED = 620
+
+    # Partners.
+    PARTNERS_NOT_ALLOWED = 800
+    PARTNER_HAS_SUBMITTED = 801
+    PARTNER_CONFIRMED = 802
+    TOO_MANY_PARTNERS = 803
 
     @property
     def message(self) -> str:
@@ -380,8 +397,14 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.UNKNOWN_COHORT: N_("This class no longer exists."),
     Outcome.TOO_MANY_COHORTS: N_("The school has too many classes. Delete those of earlier years."),
     Outcome.COHORT_FULL: N_("There are too many students in this class. Split it into smaller classes."),
-    Outcome.NO_TUTOR_GROUP: N_("The student's tutor group has changed. Ask an administrator to check it."),
+    Outcome.NO_TUTOR_GROUP: N_(
+        "The student is not in this class for this term. Ask an administrator to check it."
+    ),
+    Outcome.MEMBERSHIP_CHANGED: N_("This student has just joined or left. Open their dates again."),
     Outcome.NOT_A_QUIZ: N_("This assignment is not a quiz."),
+    Outcome.TERM_CLOSED: N_(
+        "The term is closed, and cannot change. Its grades can be corrected under Term grades."
+    ),
     Outcome.NOT_FOR_QUIZZES: N_("This assignment is a quiz. Open it and start an attempt."),
     Outcome.NOT_IN_SITTING: N_("This exam is not open for you. Ask your instructor to start it."),
     Outcome.ATTEMPT_IN_PROGRESS: N_("You have already started this quiz. Open it to continue."),
@@ -416,6 +439,12 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.NOT_ON_PAPER: N_("This is no longer On paper. Change that on its Settings tab first."),
     Outcome.HAS_SCANS: N_("This has scanned pages. Discard and delete them on its Scripts page first."),
     Outcome.SCRIPT_CONFIRMED: N_("This student has a confirmed script, so they were not marked absent."),
+    Outcome.PARTNERS_NOT_ALLOWED: N_("This assignment does not allow partners."),
+    Outcome.PARTNER_HAS_SUBMITTED: N_(
+        "This student has submitted their own work, which counts. They must unsubmit it to be a partner."
+    ),
+    Outcome.PARTNER_CONFIRMED: N_("This student is already a confirmed partner. Only staff can remove them."),
+    Outcome.TOO_MANY_PARTNERS: N_("You cannot name more partners. Remove one first."),
     Outcome.RELEASE_OUTDATED: N_(
         "The script or its grade changed at the same time, so this was not released. Check it and try again."
     ),
@@ -426,6 +455,24 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.TOO_MANY_DEVICES: N_("You have too many devices. Remove one in Settings first."),
     Outcome.TERMS_OVERLAP: N_("Two terms would overlap. A term must end before the next one starts."),
     Outcome.TOO_MANY_TERMS: N_("The limit for terms has been reached. Restore and edit a deleted one."),
+    Outcome.PROVISIONAL_KEY: N_(
+        "This course or class is not ready yet. Try again after one of its teachers has signed in."
+    ),
+    Outcome.UNKNOWN_YEAR: N_("This school year has been deleted. Choose another one."),
+    Outcome.YEAR_FINISHED: N_("This school year is finished, so it cannot change. Choose a later year."),
+    Outcome.YEARS_OVERLAP: N_("Two school years would overlap. A year must end before the next one starts."),
+    Outcome.WRONG_YEAR: N_("This class belongs to another school year. Choose a class of the course's year."),
+    Outcome.YEAR_IN_USE: N_(
+        "This school year has classes or courses, so it cannot be deleted or reused for another year. "
+        "Add the next year instead."
+    ),
+    Outcome.TERM_OUTSIDE_YEAR: N_("A term would be outside its school year. Correct its dates."),
+    Outcome.COURSE_HAS_GRADES: N_(
+        "A course with released grades cannot leave its school year. Continue or copy it instead."
+    ),
+    Outcome.COURSE_HAS_CLASS: N_(
+        "A class of the course's present school year is enrolled. Unenrol the class first."
+    ),
     Outcome.UNKNOWN_DEVICE: N_("This device has already been removed."),
     Outcome.INVALID_GATEWAY: N_("Home access needs a public address and a storage computer as its gateway."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),

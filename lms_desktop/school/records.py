@@ -40,6 +40,7 @@ from lms_desktop.school.encrypted_items import (
     WrappedKey,
     discard_item,
     erase_items,
+    is_provisional_key,
     join_item,
     release_item,
     require_new_item,
@@ -164,6 +165,8 @@ class RecordContent(ItemPlaintext):
     """Whether a student may restore such a record after a disaster recovery, even if it is not audited."""
     MERGED: ClassVar[bool] = False
     """Whether readers merge all of a record's versions, so that apps must not drop one for a newer one."""
+    OUTLIVES_COURSE: ClassVar[bool] = False
+    """Whether, from rules version 3, staff can still save and delete the record once courses are archived."""
     OUTLIVES_AUTHOR: ClassVar[bool] = False
     """Whether the record is kept when its author's data is erased, because other people depend on it.
 
@@ -179,6 +182,10 @@ class RecordContent(ItemPlaintext):
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
         """Apply further rules to a save, raising `RuleViolationError` to reject it. It must not write."""
+
+    @classmethod
+    def validate_deletion(cls, db: Database, address: "RecordAddress") -> None:
+        """Apply further rules to a deletion, as `validate` does to a save."""
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:
@@ -261,8 +268,8 @@ class RecordSave(Command):
         edited_at: When the edit was made. The save is dropped if a later edit by the same author arrived
             first.
         embargo: The `embargo_id` of a draft's secret, with which ``disclosed_key`` is masked.
-        parts: The IDs of the scanned pages that this version contains or refers to. They are not encrypted,
-            because rules check them.
+        parts: The IDs of the scanned pages that this version contains or refers to, or of the term report
+            that it repeats. They are not encrypted, because rules check them.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -490,6 +497,15 @@ def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, 
         require_row(db, Outcome.NOT_STAFF, sql, (address.course, ctx.author))
 
 
+def _require_writable_course(db: Database, kind: type[RecordContent], address: RecordAddress) -> None:
+    if kind.OUTLIVES_COURSE and active_rules_version(db) >= 3:
+        return
+    if kind.POLICY.readers is Readers.OTHER_COURSE:
+        require_active_course(db, kind.allowed_reading_course(db, address))
+    elif not kind.POLICY.allows_archived:
+        require_active_course(db, address.course)
+
+
 def _validate_address(db: Database, policy: RecordPolicy, command: RecordSave) -> None:
     require(policy.per_student == (command.student is not None), Outcome.INVALID)
     if command.student is not None:
@@ -522,6 +538,7 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
         require([key.group for key in command.groups] == [other], Outcome.WRONG_KEY)
         generation = select_int(db, "SELECT generation FROM school_courses WHERE course = ?", (other,))
         require(command.groups[0].wrapped_key.key <= generation, Outcome.WRONG_GENERATION)
+        require(not is_provisional_key(db, other, command.groups[0].wrapped_key.key), Outcome.PROVISIONAL_KEY)
         return
     require(not command.groups or policy.readers is Readers.ASSISTANTS, Outcome.FOR_STAFF_ONLY)
     for key in command.groups:
@@ -585,10 +602,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     policy = RECORD_TYPES[command.type].POLICY
     address = command.address
     require(policy.since <= active_rules_version(db), Outcome.UNKNOWN_KIND)
-    if policy.readers is Readers.OTHER_COURSE:
-        require_active_course(db, RECORD_TYPES[command.type].allowed_reading_course(db, address))
-    elif not policy.allows_archived:
-        require_active_course(db, command.course)
+    _require_writable_course(db, RECORD_TYPES[command.type], address)
     _require_writer(db, policy, address, ctx)
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)
@@ -713,13 +727,18 @@ def _apply_record_seen(db: Database, command: RecordSeen, ctx: CommandContext) -
     RecordDelete, 303, N_("{who} tried to delete course records."), N_("{who} deleted {items} in “{course}”.")
 )
 def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContext) -> RuleResult:
-    require_active_course(db, command.course)
+    if active_rules_version(db) < 3:
+        require_active_course(db, command.course)
     changes = Changes.NOTHING
     deleted = []
     versions = [version for item in command.items if (version := _find_version(db, command.course, item))]
     for record_type, address, position in versions:
-        policy = RECORD_TYPES[record_type].POLICY
+        kind = RECORD_TYPES[record_type]
+        policy = kind.POLICY
+        if not kind.OUTLIVES_COURSE:
+            require_active_course(db, command.course)
         _require_writer(db, policy, address, ctx)
+        kind.validate_deletion(db, address)
         # Otherwise a student could replace a request that has been answered, or exceed `max_slots`.
         require(ctx.author != address.student, Outcome.NOT_STAFF)
         changes |= policy.changes

@@ -9,7 +9,7 @@ from lms_desktop.school import (
 )
 from lms_desktop.school.attendance import attendance, lesson_end  # noqa: F401
 from lms_desktop.school.audit import audit, held_changes, personal_data, rejections, retention  # noqa: F401
-from lms_desktop.school.cohorts import cohorts  # noqa: F401
+from lms_desktop.school.cohorts import cohorts, deactivation, membership_dates  # noqa: F401
 from lms_desktop.school.courses import (
     announcements,  # noqa: F401
     assignments,  # noqa: F401
@@ -24,7 +24,7 @@ from lms_desktop.school.courses import (
     year_end,  # noqa: F401
 )
 from lms_desktop.school.discussions import listing, moderation  # noqa: F401
-from lms_desktop.school.gradebook import grade_transfers, gradebook, terms  # noqa: F401
+from lms_desktop.school.gradebook import calendar, grade_transfers, gradebook, terms  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
     comment_bank,  # noqa: F401
@@ -40,7 +40,14 @@ from lms_desktop.school.machines import (
 )
 from lms_desktop.school.messages import threads  # noqa: F401
 from lms_desktop.school.paper import decisions, placements, print_runs, returned, scans, scripts  # noqa: F401
-from lms_desktop.school.people import appearance, erasures, passphrases, people, recovery_kit  # noqa: F401
+from lms_desktop.school.people import (  # noqa: F401
+    appearance,
+    erasures,
+    passphrases,
+    people,
+    recovery_kit,
+    roster_checks,
+)
 from lms_desktop.school.programming import code_tests  # noqa: F401
 from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401
 from lms_desktop.school.quizzes import (
@@ -48,9 +55,18 @@ from lms_desktop.school.quizzes import (
     quiz_records,  # noqa: F401
     quizzes,  # noqa: F401
 )
-from lms_desktop.school.report_cards import cards, term_reports, tutor_groups  # noqa: F401
+from lms_desktop.school.report_cards import (  # noqa: F401
+    card_style,
+    cards,
+    class_teachers,
+    closed_terms,
+    term_reports,
+    tutor_groups,
+)
+from lms_desktop.school.rollover import promotions, provisioning  # noqa: F401
 from lms_desktop.school.submissions import (
     attempt_times,  # noqa: F401
+    partners,  # noqa: F401
     receipt_verification,  # noqa: F401
     submission_status,  # noqa: F401
     submissions,  # noqa: F401

@@ -111,7 +111,8 @@ class Trait(Flag):
     """How nodes and apps treat a kind of command.
 
     A command with none of the recovery traits is only shown to its author after a disaster recovery. That is
-    right for erasures and for changes of keys, roles or membership.
+    right for erasures and for changes of keys, roles or membership. New classes and courses are restored
+    with their first members, because other people's work depends on them.
     """
 
     NONE = 0

@@ -1,5 +1,6 @@
 """A fixture that extends `PopulatedSchool` with the less common commands of a school's first week."""
 
+from lms_desktop.assessment.grading_scheme import Holiday
 from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -9,6 +10,7 @@ from lms_desktop.school.courses.announcements import (
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap
@@ -17,8 +19,10 @@ from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import GuestTokenAdd
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import PersonInvite, PersonRename, PersonSetRole, Role
+from lms_desktop.school.report_cards.closed_terms import TermClose
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
+from lms_desktop.school.years import SchoolYear
 from tests.school.populated_school import PopulatedSchool
 from tests.school.world import (
     ACCESS,
@@ -85,7 +89,10 @@ class FirstWeek(PopulatedSchool):
             AnnouncementEdit(self.announcement, self.announcement, Announcement("No class", "On Thursday.")),
         )
         world.accept(ADMIN, AccessSet(ACCESS))
+        year = SchoolYear(1, "2026–27", 100, 399, (Holiday(150, 155),))
+        world.accept(ADMIN, CalendarSave((year,), default_year=year.id))
         world.accept(ADMIN, TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)))
+        world.accept(ADMIN, TermClose((1,)))
         world.accept(self.ann, make_grant("Phone"))
         world.accept(self.ann, AppearanceSet("dark", 150))
         world.accept(self.ann, AnnouncementSeen(self.announcement))

@@ -17,7 +17,8 @@ from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss, UnsentWorkReport
 from lms_desktop.school.audit.retention import RetentionSet
-from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
+from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortDelete, CohortLink, CohortSave
+from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -56,6 +57,7 @@ from lms_desktop.school.courses.materials import (
     MaterialPublish,
     MaterialRead,
 )
+from lms_desktop.school.courses.memberships import MembershipPeriod
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import Section, SectionEdit, SectionPublish, SectionRemove
@@ -76,6 +78,7 @@ from lms_desktop.school.discussions.posts import (
     TopicRepliesSeen,
 )
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, YearFinish
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -121,6 +124,7 @@ from lms_desktop.school.people.people import (
     WrappedKeysSet,
 )
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint, KitRegister, KitRevoke, get_kit
+from lms_desktop.school.people.roster_checks import RosterCheck
 from lms_desktop.school.quizzes.quizzes import (
     AttemptExtend,
     AttemptGrant,
@@ -139,11 +143,18 @@ from lms_desktop.school.records import (
     RecordShare,
     SharedKey,
 )
+from lms_desktop.school.report_cards.card_style import CardStyle, CardStyleSet
+from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet, RecordsKeeperSet
+from lms_desktop.school.report_cards.closed_terms import TermClose
 from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet
+from lms_desktop.school.rollover.promotions import RolloverSave
+from lms_desktop.school.rollover.provisioning import CopyStage, CourseCopyAdvance, CourseProvision
 from lms_desktop.school.schema import Command
+from lms_desktop.school.submissions.partners import PartnerDecide, PartnerName
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
+from lms_desktop.school.years import SchoolYear
 from tests.school.discussions.debate import Debate
 from tests.school.sample_records import Diary, Mark, sample_types
 from tests.school.world import (
@@ -199,12 +210,25 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     KitRevoke: ("administrator",),
     AdministratorAppoint: ("kit",),
     PassphraseChange: STAFF,  # Anyone may, but the sample's proof names the instructor.
+    CohortCreate: ("administrator",),
     CohortSave: ("administrator",),
     CohortDelete: ("administrator",),
     YearEnd: ("administrator",),
+    MembershipCorrect: STAFF_AND_ADMINISTRATOR,
+    ClassTeachersSet: ("administrator",),
+    RecordsKeeperSet: ("administrator",),
     TutorGroupSet: ("administrator",),
     RetentionSet: ("administrator",),
+    TermClose: ("administrator",),
+    CardStyleSet: ("administrator",),
     TermsSave: ("administrator",),
+    CalendarSave: ("administrator",),
+    RosterCheck: ("administrator",),
+    RolloverSave: ("administrator",),
+    CourseProvision: ("administrator",),
+    CourseCopyAdvance: STAFF,
+    YearFinish: ("administrator",),
+    CourseSetYears: STAFF_AND_ADMINISTRATOR,
     CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
     CourseUnenrol: STAFF_AND_ADMINISTRATOR,
@@ -272,6 +296,8 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     DraftDelete: STAFF,
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
+    PartnerName: STUDENT,
+    PartnerDecide: STAFF,
     SubmissionAccept: STAFF_OF_THE_STUDENT,
     SubmissionDismiss: STAFF_OF_THE_STUDENT,
     HeldChangesDecide: STAFF,
@@ -350,6 +376,10 @@ def _build_scenario() -> Scenario:
     world.accept(ADMIN, AccessSet(ACCESS))
     world.accept(classroom.ann, make_grant("Phone"))
     cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
+    world.accept(
+        ADMIN,
+        CalendarSave((SchoolYear(1, "2026–27", 100, 399),), (SchoolTerm(2, "2026–27", "Spring", 200, 299),)),
+    )
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
@@ -369,7 +399,9 @@ def _build_scenario() -> Scenario:
     untouched = world.accept(
         instructor, AssignmentPublish(course, Assignment("Essay", "", None, START + DAY, ZONE, 1_000))
     )
-    expired = Assignment("Expired", "", None, START - DAY, ZONE, 1_000, closes=START - DAY)
+    expired = Assignment(
+        "Expired", "", None, START - DAY, ZONE, 1_000, closes=START - DAY, allows_partners=True
+    )
     closed = world.accept(instructor, AssignmentPublish(course, expired))
     test = Assignment("Test", "", None, START + DAY, ZONE, 1_000, submission_type=SubmissionType.PAPER)
     on_paper = world.accept(instructor, AssignmentPublish(course, test))
@@ -415,12 +447,25 @@ def _build_scenario() -> Scenario:
         CourseRotateKey(course, make_generation(instructor, number=2), group_keys),
         CourseSetStaff(course, make_generation(instructor, classroom.other_instructor, number=2), group_keys),
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
+        CohortCreate(None, "9A", (classroom.ann,), ()),
         CohortSave(cohort, "8A", (classroom.ann,), ()),
+        MembershipCorrect(course, classroom.ann, (MembershipPeriod(1),)),
+        ClassTeachersSet(cohort, course, (classroom.instructor,)),
+        RecordsKeeperSet(classroom.instructor),
         TutorGroupSet(cohort, course),
         CohortDelete(cohort),
         YearEnd((course,), True),
         RetentionSet(24),
+        TermClose((2,)),
+        CardStyleSet(CardStyle("Mto School"), b""),
         TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)),
+        CalendarSave((SchoolYear(2, "2027–28", 465, 764),)),
+        RosterCheck(1),
+        RolloverSave(1),
+        CourseProvision(Course("Art", "A1", ""), make_generation(instructor), 1, course),
+        CourseCopyAdvance(course, CopyStage.COMPLETE),
+        YearFinish(1),
+        CourseSetYears(course, (1,)),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),
         CourseUnenrol(course, (classroom.bo,)),
@@ -488,6 +533,8 @@ def _build_scenario() -> Scenario:
         ClassAnswerWithdraw(class_answer),
         SubmissionWithdraw(submission),
         SubmissionAccept(closed, held),
+        PartnerName(closed, classmate),
+        PartnerDecide(closed, held, classmate),
         SubmissionDismiss(rejected),
         HeldChangesDecide(course, (rejected,), False),
         RejectionSeen(rejected),

@@ -57,6 +57,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (cards.list_released_cards, (1,)),
     (cards.list_unread_cards, (1,)),
     (cards.list_seals, (1,)),
+    (term_reports.list_current_reports, (1, (1, 2))),
+    (term_reports.list_issued_grades, (1, (1, 2))),
     (gradebook.list_scheme_versions, (1,)),
     (term_reports.list_term_students, (1, 1)),
     (tutor.list_tutor_settings, (1,)),

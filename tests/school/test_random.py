@@ -35,7 +35,9 @@ from tests.school.world import (
     unwrap_annotated,
 )
 
-COMMANDS_PER_SEED = 300
+COMMANDS_PER_SEED = 600
+MIN_PER_OUTCOME = 30
+"""The test needs this many accepted and rejected commands. Most random commands are rejected."""
 _STUDENT_COMMANDS = (
     Submission
     | SubmissionWithdraw
@@ -174,7 +176,7 @@ def test_random_commands(number: int) -> None:
         after = world.tables()
         before.pop("school_audit"), after.pop("school_audit")
         assert after == before
-    assert COMMANDS_PER_SEED // 10 < rejected < COMMANDS_PER_SEED * 9 // 10
+    assert MIN_PER_OUTCOME < rejected < COMMANDS_PER_SEED - MIN_PER_OUTCOME
     copy = World(genesis=world.genesis)
     for applied in world.log:
         result = apply(copy.db, applied.command.KIND, applied.command.body(), applied.context)

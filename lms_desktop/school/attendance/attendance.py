@@ -10,15 +10,16 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.memberships import OPEN, PERIODS_JSON_SQL, first_roster_time, gaps_between
 from lms_desktop.school.deadlines import Absences
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RecordContent, RecordPolicy, RecordRow, RecordSave, get_records
-from lms_desktop.school.rules import CommandContext, require, select_int
+from lms_desktop.school.rules import CommandContext, active_rules_version, require, select_int
 from lms_desktop.school.schema import Database, Number, Numbers, Timestamp, length_range
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
 
 MAX_LESSONS: Final = 10_000
 MAX_LESSONS_PER_DAY: Final = 99
@@ -129,6 +130,7 @@ class AttendeeRow(Row):
     Attributes:
         left_at: None while they are enrolled.
         gaps: When they were not enrolled, in order. The first gap ends with their first enrolment.
+        first_roster: The course's `first_roster_time`. It is 0 until dates can be corrected.
     """
 
     student: int
@@ -136,19 +138,21 @@ class AttendeeRow(Row):
     username: str
     left_at: int | None
     gaps: Absences
+    first_roster: Annotated[int, Since(3)] = 0
 
 
 @query
 def list_attendees(db: Database, course: int) -> list[AttendeeRow]:
     """Return everyone who was ever enrolled in a course and is still a student, sorted by name."""
     sql = f"""
-        SELECT e.student, p.name, p.username, iif(e.active, NULL, e.timestamp) AS left_at,
-            (SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
-                WHERE b.course = e.course AND b.student = e.student) AS gaps
+        SELECT e.student, p.name, p.username, {PERIODS_JSON_SQL} AS periods
         FROM school_enrolments e JOIN school_people p ON p.person = e.student
         WHERE e.course = ? AND p.role = {Role.STUDENT.value} ORDER BY {NAME_ORDER_SQL}"""
 
-    def gaps(row: dict[str, Any]) -> dict[str, Any]:
-        return {"gaps": tuple(sorted(msgspec.json.decode(row["gaps"], type=Absences)))}
+    def dates(row: dict[str, Any]) -> dict[str, Any]:
+        gaps = list(gaps_between(msgspec.json.decode(row["periods"], type=Absences)))
+        left_at = gaps.pop()[0] if gaps[-1][1] == OPEN else None
+        first_roster = first_roster_time(db, course) if active_rules_version(db) >= 3 else 0
+        return {"left_at": left_at, "gaps": tuple(gaps), "first_roster": first_roster}
 
-    return fetch_rows(AttendeeRow, db.execute(sql, (course,)), gaps)
+    return fetch_rows(AttendeeRow, db.execute(sql, (course,)), dates)

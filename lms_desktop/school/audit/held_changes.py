@@ -9,12 +9,20 @@ from enum import IntEnum
 from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.courses import reject_keyless_staff, require_staff
+from lms_desktop.school.gradebook.gradebook import ManualGrade
+from lms_desktop.school.grading.annotations import AnnotationBatch
+from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.quizzes.quiz_records import QuizMark
+from lms_desktop.school.records import RECORD_TYPES, RecordSave
+from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.school.rules import CommandContext, RuleResult, active_rules_version, rule, select_int
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
 
+_GRADING_RECORDS: Final = (LessonChange, ManualGrade, QuizMark, TermDraft, AnnotationBatch)
 MAX_HELD_CHANGES: Final = 2_000
 """The most undecided changes per author and course. Further ones are only reported to their author."""
 
@@ -49,12 +57,24 @@ IS_UNDECIDED_SQL: Final = f"""j.review = {Review.UNDECIDED:d}
 """An SQL condition: the ``school_rejections`` row aliased ``j`` awaits review."""
 
 
-def hold_change(db: Database, course: int, code: int, ctx: CommandContext) -> bool:
+def is_grading_or_attendance(kind: int, record_type: str) -> bool:
+    """Return whether instructors can accept a held command of this kind, instead of having to redo it."""
+    if kind == RecordSave.KIND:
+        return record_type in RECORD_TYPES and issubclass(RECORD_TYPES[record_type], _GRADING_RECORDS)
+    return kind in (GradeDraft.KIND, GradeCorrect.KIND)
+
+
+def hold_change(db: Database, course: int, code: int, ctx: CommandContext, *, is_grading: bool) -> bool:
     """Hold the rejection that was just recorded with outcome `code`, if it qualifies. Return whether it did.
 
     Former staff qualify too, because a course is often handed over before its teacher's laptop syncs.
+    For the same reason, a grade or attendance mark (`is_grading`) is held if its course has been archived.
     """
-    if code not in (Outcome.BAD_SIGNATURE, Outcome.AUTHOR_INACTIVE) or active_rules_version(db) < 3:
+    is_late = is_grading and code == Outcome.COURSE_ARCHIVED
+    if (
+        not (is_late or code in (Outcome.BAD_SIGNATURE, Outcome.AUTHOR_INACTIVE))
+        or active_rules_version(db) < 3
+    ):
         return False
     sql = """
         SELECT count(*) FROM school_staff_wrapped_keys

@@ -3,6 +3,7 @@
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.memberships import OPEN
 from lms_desktop.school.courses.overrides import OverrideIdRow
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
 from lms_desktop.school.paper.placements import PageState
@@ -111,8 +112,20 @@ class FactSource(NamedTuple):
 _TITLE: Final = "JOIN school_revisions r ON r.revision = a.revision"
 _COURSE: Final = f"JOIN school_courses a USING (course) {_TITLE}"
 _ASSIGNMENT: Final = f"JOIN school_assignments a USING (assignment) {_TITLE}"
+_OWNER_COURSE: Final = f"JOIN school_courses a ON a.course = t.owner {_TITLE}"
+_OWNER_CLASS: Final = "JOIN school_cohorts r ON r.cohort = t.owner"
+_HAS_LEFT: Final = f" AND t.left_at < {OPEN}"
 FACT_SOURCES: Final = (
     FactSource("school_people", N_("Account created"), course="0", subject="t.username", person="t.person"),
+    FactSource(
+        "school_people",
+        N_("Student number"),
+        "JOIN school_people n ON n.person = t.person AND n.student_number <> ''",
+        course="0",
+        subject="t.student_number",
+        time="NULL",
+        person="t.person",
+    ),
     FactSource("school_departures", N_("Deactivated"), course="0", subject="''", person="t.person"),
     FactSource("school_devices", N_("Device"), course="0", subject="t.label", person="t.person"),
     FactSource(
@@ -131,12 +144,14 @@ FACT_SOURCES: Final = (
         time="NULL",
         person="t.person",
     ),
-    FactSource("school_enrolments", N_("No longer enrolled"), f"{_COURSE} AND NOT t.active"),
     FactSource(
         "school_enrolments", N_("Group"), 'JOIN school_groups r USING ("group")', "t.course", time="NULL"
     ),
-    FactSource("school_absences", N_("Added to the course"), _COURSE, time="t.joined_at"),
-    FactSource("school_absences", N_("No longer enrolled"), f"{_COURSE} AND t.left_at", time="t.left_at"),
+    FactSource("school_memberships", N_("Added to the course"), _OWNER_COURSE, time="t.joined_at"),
+    FactSource("school_memberships", N_("No longer enrolled"), _OWNER_COURSE + _HAS_LEFT, time="t.left_at"),
+    FactSource("school_memberships", N_("Joined the class"), _OWNER_CLASS, "0", time="t.joined_at"),
+    FactSource("school_memberships", N_("Left the class"), _OWNER_CLASS + _HAS_LEFT, "0", time="t.left_at"),
+    FactSource("school_suspended_enrolments", N_("Enrolled until deactivation"), _COURSE, time="NULL"),
     FactSource("school_reads", N_("Opened"), f"JOIN school_materials a USING (material) {_TITLE}"),
     FactSource("school_assignments_seen", N_("Opened"), _ASSIGNMENT, time="NULL"),
     FactSource(
@@ -151,6 +166,8 @@ FACT_SOURCES: Final = (
     FactSource("school_sittings", N_("Called to an exam"), _ASSIGNMENT, time="NULL"),
     FactSource("school_attempt_grants", N_("Given another attempt"), _ASSIGNMENT, time="NULL"),
     FactSource("school_claims", N_("Receipt for a lost submission"), _ASSIGNMENT),
+    FactSource("school_partners", N_("Named a partner"), _ASSIGNMENT, time="NULL", person="t.submitter"),
+    FactSource("school_partners", N_("Named as a partner"), _ASSIGNMENT, time="NULL", person="t.partner"),
     FactSource("school_topic_mutes", N_("Muted"), _ASSIGNMENT, time="NULL"),
     FactSource(
         "school_topic_reports",

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 from msgspec.structs import astuple, replace
 
 from lms_desktop.i18n import N_
-from lms_desktop.school.audit.held_changes import hold_change
+from lms_desktop.school.audit.held_changes import hold_change, is_grading_or_attendance
 from lms_desktop.school.courses.courses import require_staff_for_student, teaches_student_sql
 from lms_desktop.school.courses.drafts import find_assignment
 from lms_desktop.school.courses.key_holders import CourseRotateKey
@@ -153,7 +153,8 @@ def record_rejection(
     if isinstance(command, Submission) and code != Outcome.WRITTEN_BEFORE_ERASURE:
         keep_rejected_submission(db, command, ctx, int(code))
     changes = result.changes | Changes.SUBMISSIONS | Changes.PROGRESS
-    if hold_change(db, course, code, ctx):
+    is_grading = is_grading_or_attendance(kind, command.type if isinstance(command, RecordSave) else "")
+    if hold_change(db, course, code, ctx, is_grading=is_grading):
         changes |= Changes.GRADES
     return replace(result, changes=changes, scope=(course or None, current or None, student or ctx.author))
 

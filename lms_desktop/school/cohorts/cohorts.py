@@ -1,7 +1,8 @@
 """Cohorts, shown as classes: school-wide sets of people whose students are enrolled in linked courses.
 
 A student who joins a cohort is enrolled in its courses. Leaving ends only enrolments that a cohort created
-and that no other cohort covers. Archived courses never change.
+and that no other cohort covers. Archived courses never change, and neither do the cohorts and courses of a
+finished school year.
 """
 
 from collections.abc import Iterable
@@ -10,13 +11,13 @@ from typing import Annotated, Any
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
-    CourseEnrol,
     add_enrolments,
     end_enrolments,
     is_enrolled,
     require_active_course,
     require_staff_or_administrator,
 )
+from lms_desktop.school.courses.memberships import close_periods, open_periods
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, require_administrator, role_of
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -31,18 +32,47 @@ from lms_desktop.school.rules import (
     rule,
     select_int,
 )
-from lms_desktop.school.schema import ERASED_TEXT, Command, Database, Number, Numbers, Title, length_range
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    Command,
+    Database,
+    Number,
+    Numbers,
+    Title,
+    Trait,
+    length_range,
+)
+from lms_desktop.school.years import (
+    cohort_finished_sql,
+    course_finished_sql,
+    course_in_year_sql,
+    is_course_finished,
+    is_year_finished,
+    resolve_year,
+    year_of_cohort,
+)
+from lms_desktop.wire import Count, Since
 
 _People = Annotated[tuple[Number, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)]
 
 
 class CohortSave(Command):
-    """Rename a cohort and change its members, or create one if ``cohort`` is None (administrators)."""
+    """Rename a cohort and change its members, or create one if ``cohort`` is None (administrators).
+
+    ``year`` is the ID of a new cohort's school year, or 0 for the current one. It never changes.
+    """
 
     cohort: Number | None
     title: Title
     added: _People
     removed: _People
+    year: Annotated[Count, Since(3)] = 0
+
+
+class CohortCreate(CohortSave):
+    """A `CohortSave` that can only create a cohort, and so is safe to restore after a disaster recovery."""
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
 
 
 class CohortDelete(Command):
@@ -68,6 +98,7 @@ CREATE TABLE IF NOT EXISTS school_cohorts (
 CREATE TABLE IF NOT EXISTS school_cohort_members (
     cohort INTEGER NOT NULL,
     person INTEGER NOT NULL,
+    is_tentative INTEGER NOT NULL DEFAULT 0, -- set by a rollover, and cleared by adding the person again
     PRIMARY KEY (cohort, person)
 ) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_cohort_courses (
@@ -85,24 +116,10 @@ def cohort_members(db: Database, cohort: int) -> tuple[int, ...]:
     return tuple(person for (person,) in db.execute(sql, (cohort,)))
 
 
-def students_enrolled_by(db: Database, command: Command) -> tuple[int, ...]:
-    """Return the IDs of the people whom a command may enrol in a course.
-
-    If a disaster recovery loses the command, their submissions have to wait until it is restored.
-    """
-    match command:
-        case CourseEnrol():
-            return command.students
-        case CohortSave():
-            return command.added
-        case CohortLink(linked=True):
-            return cohort_members(db, command.cohort)
-    return ()
-
-
-def _linked_courses(db: Database, cohort: int) -> tuple[int, ...]:
-    sql = """SELECT course FROM school_cohort_courses JOIN school_courses USING (course)
-        WHERE cohort = ? AND NOT archived ORDER BY course"""
+def linked_courses(db: Database, cohort: int) -> tuple[int, ...]:
+    """Return the IDs of the courses whose enrolments follow a cohort's members."""
+    sql = f"""SELECT course FROM school_cohort_courses JOIN school_courses c USING (course)
+        WHERE cohort = ? AND NOT archived AND NOT {course_finished_sql("c.course")} ORDER BY course"""
     return tuple(course for (course,) in db.execute(sql, (cohort,)))
 
 
@@ -113,13 +130,21 @@ def require_cohort(db: Database, cohort: int) -> tuple[str, int]:
     return title, position
 
 
-def _enrol(db: Database, course: int, people: Iterable[int], timestamp: int) -> None:
+def _require_unfinished(db: Database, cohort: int) -> None:
+    require(not is_year_finished(db, year_of_cohort(db, cohort)), Outcome.YEAR_FINISHED)
+
+
+def _only_active(db: Database, people: Iterable[int]) -> list[int]:
+    sql = "SELECT active FROM school_principals WHERE number = ?"
+    return [person for person in people if select_int(db, sql, (person,))]
+
+
+def enrol_through_cohort(db: Database, course: int, people: Iterable[int], timestamp: int) -> None:
+    """Enrol the active students among a cohort's `people`, so that leaving the cohort unenrols them."""
     students = [
         person
-        for person in people
-        if role_of(db, person) is Role.STUDENT
-        and select_int(db, "SELECT active FROM school_principals WHERE number = ?", (person,))
-        and not is_enrolled(db, course, person)
+        for person in _only_active(db, people)
+        if role_of(db, person) is Role.STUDENT and not is_enrolled(db, course, person)
     ]
     add_enrolments(db, course, students, timestamp)
     db.executemany(
@@ -128,17 +153,42 @@ def _enrol(db: Database, course: int, people: Iterable[int], timestamp: int) -> 
 
 
 def enrol_cohort(db: Database, cohort: int, course: int, timestamp: int) -> None:
-    """Link a cohort to a course and enrol its students."""
+    """Link a cohort to a course and enrol its students. Reject the command if their years differ."""
+    sql = f"SELECT {course_in_year_sql(':course', ':year')}"
+    require(select_int(db, sql, {"course": course, "year": year_of_cohort(db, cohort)}), Outcome.WRONG_YEAR)
     db.execute("INSERT OR IGNORE INTO school_cohort_courses VALUES (?, ?)", (cohort, course))
-    _enrol(db, course, cohort_members(db, cohort), timestamp)
+    enrol_through_cohort(db, course, cohort_members(db, cohort), timestamp)
 
 
 def _unenrol(db: Database, course: int, people: Iterable[int], timestamp: int) -> None:
-    sql = """SELECT 1 FROM school_cohort_enrolments e WHERE course = ? AND student = ? AND NOT EXISTS (
+    sql = f"""SELECT 1 FROM school_cohort_enrolments e WHERE course = ? AND student = ? AND NOT EXISTS (
         SELECT 1 FROM school_cohort_courses c JOIN school_cohort_members m USING (cohort)
-        WHERE c.course = e.course AND m.person = e.student)"""
+        WHERE c.course = e.course AND m.person = e.student AND NOT {cohort_finished_sql("c.cohort")})"""
     students = [person for person in people if db.execute(sql, (course, person)).fetchone()]
     end_enrolments(db, course, students, timestamp)
+
+
+def set_cohort_members(
+    db: Database, cohort: int, after: set[int], timestamp: int
+) -> tuple[tuple[int, ...], tuple[int, ...]]:
+    """Set a cohort's members, update its courses' enrolments, and return who was added and who removed."""
+    before = set(cohort_members(db, cohort))
+    added = tuple(sorted(after - before))
+    removed = tuple(sorted(before - after))
+    db.executemany(
+        "INSERT INTO school_cohort_members VALUES (?, ?, 0)", [(cohort, person) for person in added]
+    )
+    db.executemany(
+        "DELETE FROM school_cohort_members WHERE cohort = ? AND person = ?",
+        [(cohort, person) for person in removed],
+    )
+    open_periods(db, cohort, _only_active(db, added), timestamp)
+    close_periods(db, cohort, removed, timestamp)
+    courses = linked_courses(db, cohort)
+    for course in courses:
+        enrol_through_cohort(db, course, added, timestamp)
+        _unenrol(db, course, removed, timestamp)
+    return added, removed
 
 
 @rule(
@@ -156,37 +206,49 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
             Outcome.TOO_MANY_COHORTS,
         )
         cohort = require_unused_id(db, "school_cohorts", "cohort", ctx)
+        year_id = resolve_year(db, command.year, ctx.timestamp)
     else:
         cohort = command.cohort
         require_cohort(db, cohort)
+        _require_unfinished(db, cohort)
+        year_id = year_of_cohort(db, cohort)
     for person in command.added:
         role_of(db, person)
     before = set(cohort_members(db, cohort))
     after = before.union(command.added).difference(command.removed)
     require(len(after) <= limits.MAX_COHORT_MEMBERS, Outcome.COHORT_FULL)
-    added = tuple(sorted(after - before))
-    removed = tuple(sorted(before - after))
     db.execute("INSERT OR REPLACE INTO school_cohorts VALUES (?, ?, ?)", (cohort, command.title, ctx.index))
-    db.executemany("INSERT INTO school_cohort_members VALUES (?, ?)", [(cohort, person) for person in added])
-    db.executemany(
-        "DELETE FROM school_cohort_members WHERE cohort = ? AND person = ?",
-        [(cohort, person) for person in removed],
-    )
-    courses = _linked_courses(db, cohort)
-    for course in courses:
-        _enrol(db, course, added, ctx.timestamp)
-        _unenrol(db, course, removed, ctx.timestamp)
-    changes = Changes.PEOPLE | Changes.COURSES if courses else Changes.PEOPLE
+    if year_id:
+        db.execute("INSERT OR IGNORE INTO school_cohort_years VALUES (?, ?)", (cohort, year_id))
+    added, removed = set_cohort_members(db, cohort, after, ctx.timestamp)
+    sql = "UPDATE school_cohort_members SET is_tentative = 0 WHERE cohort = ? AND person = ?"
+    db.executemany(sql, [(cohort, person) for person in command.added])
+    changes = Changes.PEOPLE | Changes.COURSES if linked_courses(db, cohort) else Changes.PEOPLE
     return RuleResult(
         (cohort, added, removed), changes, count=len(after), subject=command.title, subject_index=ctx.index
     )
+
+
+@rule(
+    CohortCreate,
+    363,
+    N_("{who} tried to edit a class."),
+    N_("{who} saved the class “{subject}” with {people}."),
+    erase=column_eraser("school_cohorts", title=ERASED_TEXT),
+    since=3,
+)
+def _apply_cohort_create(db: Database, command: CohortCreate, ctx: CommandContext) -> RuleResult:
+    require(command.cohort is None, Outcome.INVALID)
+    return _apply_cohort_save(db, command, ctx)
 
 
 @rule(CohortDelete, 361, N_("{who} tried to delete a class."), N_("{who} deleted the class “{subject}”."))
 def _apply_cohort_delete(db: Database, command: CohortDelete, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     title, position = require_cohort(db, command.cohort)
-    for table in ("school_cohorts", "school_cohort_members", "school_cohort_courses"):
+    _require_unfinished(db, command.cohort)
+    close_periods(db, command.cohort, cohort_members(db, command.cohort), ctx.timestamp)
+    for table in ("school_cohorts", "school_cohort_years", "school_cohort_members", "school_cohort_courses"):
         db.execute(f"DELETE FROM {table} WHERE cohort = ?", (command.cohort,))
     return RuleResult((command.cohort,), Changes.PEOPLE, subject=title, subject_index=position)
 
@@ -202,6 +264,7 @@ def _apply_cohort_link(db: Database, command: CohortLink, ctx: CommandContext) -
     require_active_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     title, position = require_cohort(db, command.cohort)
+    require(not is_course_finished(db, command.course), Outcome.YEAR_FINISHED)
     link = (command.cohort, command.course)
     if command.linked:
         enrol_cohort(db, command.cohort, command.course, ctx.timestamp)
@@ -218,22 +281,36 @@ def _apply_cohort_link(db: Database, command: CohortLink, ctx: CommandContext) -
 
 
 class CohortRow(Row):
-    """A cohort with the IDs of its members and of its linked courses that are not archived."""
+    """A cohort with the IDs of its members, its linked courses that are not archived, and its year or 0."""
 
     cohort: int
     title: str
     members: Numbers
     courses: Numbers
+    year: Annotated[int, Since(3)] = 0
 
 
 @query
 def list_cohorts(db: Database) -> list[CohortRow]:
-    """Return all cohorts, sorted by title."""
+    """Return all cohorts except those of finished years, sorted by title."""
+    return _fetch_cohorts(db, f"NOT {cohort_finished_sql('k.cohort')}")
 
+
+@query
+def list_year_cohorts(db: Database, year: int) -> list[CohortRow]:
+    """Return the cohorts of a school year, or with 0 those that have none, sorted by title."""
+    return _fetch_cohorts(db, "coalesce(y.year, 0) = ?", year)
+
+
+def _fetch_cohorts(db: Database, condition: str, *arguments: int) -> list[CohortRow]:
     def related(row: dict[str, Any]) -> dict[str, Any]:
-        return {"members": cohort_members(db, row["cohort"]), "courses": _linked_courses(db, row["cohort"])}
+        return {"members": cohort_members(db, row["cohort"]), "courses": linked_courses(db, row["cohort"])}
 
-    return fetch_rows(CohortRow, db.execute("SELECT * FROM school_cohorts ORDER BY title, cohort"), related)
+    sql = f"""
+        SELECT k.*, coalesce(y.year, 0) AS year
+        FROM school_cohorts k LEFT JOIN school_cohort_years y USING (cohort)
+        WHERE {condition} ORDER BY k.title, k.cohort"""
+    return fetch_rows(CohortRow, db.execute(sql, arguments), related)
 
 
 class EnrolmentRow(Row):
@@ -253,6 +330,7 @@ def list_cohort_enrolments(db: Database, cohorts: Numbers) -> list[EnrolmentRow]
         FROM school_cohort_courses l JOIN school_cohort_members m USING (cohort)
         JOIN school_cohort_enrolments e ON e.course = l.course AND e.student = m.person
         JOIN school_courses c ON c.course = e.course AND NOT c.archived
+            AND NOT {course_finished_sql("c.course")}
         JOIN school_revisions r ON r.revision = c.revision
         JOIN school_people p ON p.person = e.student
         WHERE l.cohort IN {id_list_sql(cohorts)} ORDER BY r.title, e.course, {NAME_ORDER_SQL}"""

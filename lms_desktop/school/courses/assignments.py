@@ -148,6 +148,7 @@ class Assignment(Record):
             `deadlines.Availability`.
         closes: The closing date. After it, students need an extension to submit.
         topic_mode: Applies only to `SubmissionType.DISCUSSION`.
+        allows_partners: Students can name classmates who worked with them. See `submissions.partners`.
     """
 
     title: Title
@@ -168,6 +169,7 @@ class Assignment(Record):
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
     topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
+    allows_partners: Annotated[bool, Since(3)] = False
 
     @property
     def expects_work(self) -> bool:
@@ -559,6 +561,11 @@ class AssignmentRow(Row):
     timestamp: int
     stable_id: int
     quiz: QuizSettings | None = None
+
+    @property
+    def takes_partners(self) -> bool:
+        """Whether partners are allowed, and this kind of work can have them."""
+        return self.content.allows_partners and self.content.kind.can_have_partners and self.quiz is None
 
     @property
     def availability(self) -> deadlines.Availability:

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 from lms_desktop.i18n import N_
 from lms_desktop.locales import NO_LOCALE, Locale, LocaleTag, get_locale
 from lms_desktop.school import limits
-from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
+from lms_desktop.school.courses.memberships import close_periods, open_periods
+from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes, is_provisional_key
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, key_generation_of, role_of
@@ -46,8 +47,9 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.years import YearIds, course_finished_sql, resolve_year, years_of_course
 from lms_desktop.trust.primitives import is_valid_encryption_key
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Count, Record, Since
 
 Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -102,13 +104,17 @@ class Course(Record):
 
 
 class CourseCreate(Command):
-    """Create a course (instructors, administrators). The holders of ``generation`` become its staff."""
+    """Create a course (instructors, administrators). The holders of ``generation`` become its staff.
+
+    ``year`` is the ID of its school year, or 0 for the current one.
+    """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
 
     content: Course
     generation: KeyGeneration
     copy_of: Number | None = None
+    year: Annotated[Count, Since(3)] = 0
 
 
 class CourseEdit(Command):
@@ -179,7 +185,8 @@ class CourseUnenrol(Command):
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_late_defaults ( -- only for courses created under rules version 2 or later
     course INTEGER PRIMARY KEY,
-    zone TEXT NOT NULL
+    zone TEXT NOT NULL,
+    follows_calendar INTEGER NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_courses (
     course INTEGER PRIMARY KEY,
@@ -187,7 +194,9 @@ CREATE TABLE IF NOT EXISTS school_courses (
     generation INTEGER NOT NULL,
     archived INTEGER NOT NULL,
     archived_at INTEGER,
-    invites_copy INTEGER NOT NULL DEFAULT 0,
+    invites_copy INTEGER NOT NULL DEFAULT 0, -- read only by apps of release 0.2.0
+    copy_of INTEGER,
+    is_provisioned INTEGER NOT NULL DEFAULT 0,
     timestamp INTEGER NOT NULL,
     position INTEGER NOT NULL
 );
@@ -238,12 +247,16 @@ CREATE TABLE IF NOT EXISTS school_enrolments (
     PRIMARY KEY (course, student)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_enrolments_student ON school_enrolments (student, active);
-CREATE TABLE IF NOT EXISTS school_absences ( -- when a student was not enrolled, starting with left_at = 0
+CREATE TABLE IF NOT EXISTS school_course_pauses ( -- from archiving a course until it was unarchived
     course INTEGER NOT NULL,
-    student INTEGER NOT NULL,
     left_at INTEGER NOT NULL,
     joined_at INTEGER NOT NULL,
-    PRIMARY KEY (course, student, left_at) ON CONFLICT REPLACE
+    PRIMARY KEY (course, left_at) ON CONFLICT REPLACE
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_keeper_roles ( -- see school.report_cards.class_teachers
+    course INTEGER NOT NULL,
+    keeper INTEGER NOT NULL,
+    PRIMARY KEY (course, keeper)
 ) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_cohort_enrolments ( -- those that a cohort created and may end
     course INTEGER NOT NULL,
@@ -278,6 +291,11 @@ HOLDS_KEY_SQL = """EXISTS (
         SELECT max(k.generation) FROM school_key_generations k
         WHERE k.owner = iif(s."group", s."group", s.course)))"""
 """An SQL condition: the member in the ``school_staff`` row aliased ``s`` can open the newest key."""
+
+KEEPER_ROLE_SQL = (
+    "EXISTS (SELECT 1 FROM school_keeper_roles ks WHERE ks.course = s.course AND ks.keeper = s.person)"
+)
+"""An SQL condition: the member in the ``school_staff`` row aliased ``s`` is only the records keeper."""
 
 
 def reject_keyless_staff(db: Database, course: int, ctx: CommandContext) -> None:
@@ -331,11 +349,7 @@ def is_enrolled(db: Database, course: int, student: int) -> bool:
 
 def add_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
     """Enrol students who are not currently enrolled."""
-    db.executemany(
-        "INSERT INTO school_absences SELECT :course, :student, coalesce(max(timestamp), 0), :now "
-        "FROM school_enrolments WHERE course = :course AND student = :student",
-        [{"course": course, "student": student, "now": timestamp} for student in students],
-    )
+    open_periods(db, course, students, timestamp)
     db.executemany(
         "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
         "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",
@@ -350,6 +364,7 @@ def end_enrolments(db: Database, course: int, students: Collection[int], timesta
         "WHERE course = ? AND student = ?",
         [(timestamp, course, student) for student in students],
     )
+    close_periods(db, course, students, timestamp)
     _detach_from_cohorts(db, course, students)
 
 
@@ -474,12 +489,14 @@ ORDER BY g.title, g."group"
     N_("{who} created the course “{course}”."),
     erase=revision_eraser(Course),
 )
-def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> RuleResult:
+def apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> RuleResult:
+    """Store a course with its first key generation, or reject the command."""
     role = role_of(db, ctx.author)
     require(role is not Role.STUDENT, Outcome.NOT_STAFF)
     staff = tuple(holder.person for holder in command.generation.staff)
     require(role is Role.ADMINISTRATOR or ctx.author in staff, Outcome.STAFF_MISMATCH)
     _check_course_key(db, command.generation, 0)
+    year_id = resolve_year(db, command.year, ctx.timestamp)
     course = add_first_revision(db, command.content, ctx)
     insert(
         db,
@@ -493,8 +510,12 @@ def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContex
     )
     _add_generation(db, course, command.generation, ctx.author)
     if active_rules_version(db) >= 2:
-        db.execute("INSERT INTO school_late_defaults SELECT ?, zone FROM school_settings", (course,))
+        sql = "INSERT INTO school_late_defaults SELECT ?, zone, ? FROM school_settings"
+        db.execute(sql, (course, bool(year_id)))
+    if year_id:
+        insert(db, "school_course_years", course=course, year=year_id)
     if command.copy_of and is_staff(db, command.copy_of, ctx.author):
+        db.execute("UPDATE school_courses SET copy_of = ? WHERE course = ?", (command.copy_of, course))
         db.execute("UPDATE school_courses SET invites_copy = 0 WHERE course = ?", (command.copy_of,))
     return RuleResult((course, staff), Changes.COURSES, course=course)
 
@@ -507,7 +528,11 @@ def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContex
     erase=revision_eraser(Course),
 )
 def _apply_course_edit(db: Database, command: CourseEdit, ctx: CommandContext) -> RuleResult:
-    require_instructor(db, command.course, ctx)
+    require_active_course(db, command.course)
+    if get_course(db, command.course, 0)[0].is_class_page:  # Administrators name classes.
+        require_staff_or_administrator(db, command.course, ctx)
+    else:
+        require_staff(db, command.course, ctx)
     conflicting = add_revision(db, "course", command.course, command.replaces, command.content, ctx)
     return RuleResult((command.course, ctx.record_id, conflicting), Changes.COURSES, course=command.course)
 
@@ -534,13 +559,10 @@ def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandCont
         "SELECT archived_at FROM school_courses WHERE course = ?", (command.course,)
     ).fetchone()
     if since is not None and not command.archived:
-        # Everyone rejoins, so that work which fell due meanwhile does not lower their totals.
-        enrolled = "WHERE course = ? AND active"
-        db.execute(
-            f"INSERT INTO school_absences SELECT course, student, ?, ? FROM school_enrolments {enrolled}",
-            (since, ctx.timestamp, command.course),
-        )
-        db.execute(f"UPDATE school_enrolments SET timestamp = ? {enrolled}", (ctx.timestamp, command.course))
+        # Work that fell due meanwhile must not lower anyone's total.
+        insert(db, "school_course_pauses", course=command.course, left_at=since, joined_at=ctx.timestamp)
+        sql = "UPDATE school_enrolments SET timestamp = ? WHERE course = ? AND active"
+        db.execute(sql, (ctx.timestamp, command.course))
     db.execute(
         "UPDATE school_courses SET archived = :archived, archived_at = iif(:archived, :now, NULL), "
         "invites_copy = 0 WHERE course = :course AND archived <> :archived",
@@ -571,6 +593,14 @@ def apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandCo
     require(sorted(rotation.group for rotation in command.groups) == sorted(groups), Outcome.WRONG_GENERATION)
     for rotation in command.groups:
         _check_group_key(db, rotation.generation, groups[rotation.group], number, staff)
+    leaving = [
+        (command.course, person) for (person,) in db.execute(_STAFF, (command.course,)) if person not in staff
+    ]
+    db.executemany(
+        "DELETE FROM school_keeper_roles WHERE course = ? AND keeper = ? "
+        "AND keeper NOT IN school_records_keeper",
+        leaving,
+    )
     _add_generation(db, command.course, command.generation, ctx.author)
     db.execute("UPDATE school_courses SET generation = ? WHERE course = ?", (number, command.course))
     for rotation in command.groups:
@@ -609,7 +639,9 @@ def _apply_course_set_group(db: Database, command: CourseSetGroup, ctx: CommandC
         sql = 'SELECT "group", generation FROM school_groups WHERE "group" = ? AND course = ?'
         group, previous = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
     staff = [row[0] for row in db.execute(_STAFF, (command.course,))]
-    _check_group_key(db, command.generation, previous, _require_course(db, command.course), staff)
+    parent_generation = _require_course(db, command.course)
+    require(not is_provisional_key(db, command.course, parent_generation), Outcome.PROVISIONAL_KEY)
+    _check_group_key(db, command.generation, previous, parent_generation, staff)
     _add_generation(db, command.course, command.generation, ctx.author, group)
     db.execute(
         "INSERT OR REPLACE INTO school_groups VALUES (?, ?, ?, ?, ?)",
@@ -671,7 +703,18 @@ def _apply_course_unenrol(db: Database, command: CourseUnenrol, ctx: CommandCont
 
 
 class CourseRow(Row):
-    """A course and one person's role in it. The counts exclude archived items."""
+    """A course and one person's role in it. The counts exclude archived items.
+
+    Attributes:
+        years: The IDs of its school years, in date order.
+        year_name: The name of the last of them, or "".
+        year_start: The first day of that year as an ordinal, or 0.
+        finished: See `is_course_finished`.
+        is_cumulative: It had work in several years before the school confirmed its years. Its report cards
+            then still total all those years together.
+        is_class_page: It is a tutor group in which nothing is taught. Screens show it as a class.
+        is_keeper: The person is on its staff only as the records keeper.
+    """
 
     course: int
     revision: int
@@ -685,6 +728,13 @@ class CourseRow(Row):
     materials: int
     assignments: int
     school_locale: Annotated[str, Since(2)] = ""
+    years: Annotated[YearIds, Since(3)] = ()
+    year_name: Annotated[str, Since(3)] = ""
+    year_start: Annotated[int, Since(3)] = 0
+    finished: Annotated[bool, Since(3)] = False
+    is_cumulative: Annotated[bool, Since(3)] = False
+    is_class_page: Annotated[bool, Since(3)] = False
+    is_keeper: Annotated[bool, Since(3)] = False
 
     @property
     def locale(self) -> Locale:
@@ -695,6 +745,11 @@ class CourseRow(Row):
     def teaches(self) -> bool:
         """Whether the person is an instructor or teaching assistant in the course."""
         return self.is_staff or self.is_assistant
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether it belongs in the person's navigation. A class does only for its teachers and students."""
+        return not self.is_keeper and (self.teaches or self.is_student or not self.is_class_page)
 
     def as_visitor(self) -> "CourseRow":
         """Return the course without the person's teaching role, for the student view."""
@@ -732,6 +787,7 @@ class StaffKeyRow(Row):
     """The current public key of a ``group``'s staff, or of the course staff if that is None.
 
     Content that is encrypted for this key may use only the formats of the school's ``rules_version``.
+    Nothing may be encrypted for it if it ``is_provisional`` (see `is_provisional_key`).
     """
 
     group: int | None
@@ -740,6 +796,7 @@ class StaffKeyRow(Row):
     rules_version: int
     signature: bytes
     erasure_stamp: ErasureStamp = 0
+    is_provisional: Annotated[bool, Since(3)] = False
 
 
 class KeyGenerationRow(Row):
@@ -770,14 +827,31 @@ class StaffWrappedKeyRow(Row):
     ciphertext: bytes
 
 
-_COURSES = """
+_COURSES = f"""
 SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
+    coalesce((SELECT y.name FROM school_course_years o JOIN school_years y ON y.id = o.year
+        WHERE o.course = c.course ORDER BY y.first DESC LIMIT 1), '') AS year_name,
+    (SELECT coalesce(max(y.first), 0) FROM school_course_years o JOIN school_years y ON y.id = o.year
+        WHERE o.course = c.course) AS year_start,
+    {course_finished_sql("c.course")} AS finished,
+    (SELECT count(*) > 1 FROM school_course_years o
+        WHERE o.course = c.course AND o.is_inferred) AS is_cumulative,
     EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = c.course AND s.person = :person AND s."group" = 0) AS is_staff,
     EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = c.course AND s.person = :person AND s."group" <> 0) AS is_assistant,
     EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = c.course AND e.student = :person AND e.active) AS is_student,
+    (SELECT rules_version >= 3 FROM school_settings)
+        AND (c.course IN school_class_pages OR c.course IN (SELECT course FROM school_tutor_group_history))
+        AND NOT EXISTS (SELECT 1 FROM school_materials m WHERE m.course = c.course)
+        AND NOT EXISTS (SELECT 1 FROM school_assignments a WHERE a.course = c.course)
+        AND (c.course IN school_class_pages -- Its drafts can only be announcements.
+            OR NOT EXISTS (SELECT 1 FROM school_drafts d WHERE d.course = c.course))
+        AND NOT EXISTS (SELECT 1 FROM school_records d
+            WHERE d.course = c.course AND d.type IN ('manual-column', 'question-batch')) AS is_class_page,
+    EXISTS (SELECT 1 FROM school_keeper_roles k
+        WHERE k.course = c.course AND k.keeper = :person) AS is_keeper,
     (SELECT count(*) FROM school_enrolments e WHERE e.course = c.course AND e.active) AS students,
     (SELECT count(*) FROM school_materials m WHERE m.course = c.course AND NOT m.archived) AS materials,
     (SELECT count(*) FROM school_assignments a WHERE a.course = c.course AND NOT a.archived) AS assignments
@@ -808,9 +882,12 @@ def list_courses(db: Database, person: int, former: bool = False) -> list[Course
 
     With `former`, a student also gets those that they have left.
     """
-    return fetch_rows(
-        CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person, "former": former})
-    )
+    return _fetch_courses(db, _VISIBLE_TO_PERSON, {"person": person, "former": former})
+
+
+def _fetch_courses(db: Database, where: str, arguments: dict[str, int]) -> list[CourseRow]:
+    cursor = db.execute(_COURSES + where, arguments)
+    return fetch_rows(CourseRow, cursor, lambda row: {"years": years_of_course(db, row["course"])})
 
 
 def course_locale(db: Database, course: int) -> Locale:
@@ -821,10 +898,7 @@ def course_locale(db: Database, course: int) -> Locale:
 @query(remote=_OWN_COURSES)
 def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
     """Return a course by ID with `person`'s role in it, or no rows."""
-    return fetch_rows(
-        CourseRow,
-        db.execute(_COURSES + "WHERE c.course = :course", {"course": number, "person": person}),
-    )
+    return _fetch_courses(db, "WHERE c.course = :course", {"course": number, "person": person})
 
 
 @query
@@ -892,7 +966,14 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
         """,
         {"course": course, "student": student},
     )
-    return fetch_rows(StaffKeyRow, cursor, lambda _row: {"erasure_stamp": get_erasure_stamp(db)[0].stamp})
+
+    def details(row: dict[str, Any]) -> dict[str, Any]:
+        return {
+            "erasure_stamp": get_erasure_stamp(db)[0].stamp,
+            "is_provisional": row["group"] is None and is_provisional_key(db, course, row["generation"]),
+        }
+
+    return fetch_rows(StaffKeyRow, cursor, details)
 
 
 @query(remote=Remote("students", rows=Scope.NONE, arguments=Scope.COURSE))

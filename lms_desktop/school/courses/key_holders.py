@@ -15,6 +15,7 @@ from lms_desktop.school.courses.courses import (
     apply_course_set_staff,
     list_groups,
 )
+from lms_desktop.school.encrypted_items import is_provisional_key
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.people.recovery_kit import require_recovery_signature
@@ -83,6 +84,7 @@ class CourseKeyRow(Row):
     Attributes:
         is_exposed: The key of the course, or of one of its groups, needs to be rotated.
         holders: The instructors who can open the key. If there are none, only the recovery kit can.
+        is_provisional: The office generated the key, and a teacher has yet to rotate it.
     """
 
     course: int
@@ -91,6 +93,7 @@ class CourseKeyRow(Row):
     generation: int
     is_exposed: bool
     holders: Annotated[tuple[int, ...], length_range(0, limits.MAX_STAFF)]
+    is_provisional: bool = False
 
 
 @query
@@ -140,6 +143,7 @@ def list_course_keys(db: Database, course: int = 0) -> list[CourseKeyRow]:
         newest[row["course"]] = row["generation"]
         return {
             "is_exposed": any(_is_exposed(db, owner, number) for owner, number in newest.items()),
+            "is_provisional": is_provisional_key(db, row["course"], row["generation"]),
             "holders": list_key_holders(db, row["course"]),
         }
 

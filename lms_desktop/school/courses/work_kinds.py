@@ -60,6 +60,7 @@ class WorkKind:
         takes_files: Students choose files to submit, and staff can require certain files.
         has_workspaces: Students can work in a synced folder, which staff can watch during a lesson.
         can_resubmit: Staff can return the work and ask for a new version.
+        can_have_partners: One submission can count for several students, if the assignment allows it.
         can_close: Staff can close and reopen submissions. A discussion is locked instead.
         can_have_tests: The editor has a form for Python tests.
         can_print: Staff can print a copy for each student.
@@ -79,6 +80,7 @@ class WorkKind:
     takes_files: bool = False
     has_workspaces: bool = False
     can_resubmit: bool = False
+    can_have_partners: bool = False
     can_close: bool = False
     can_have_tests: bool = False
     can_print: bool = False
@@ -97,6 +99,7 @@ FILES: Final = WorkKind(
     takes_files=True,
     has_workspaces=True,
     can_resubmit=True,
+    can_have_partners=True,
     can_close=True,
     can_have_tests=True,
     can_be_quiz=True,
@@ -104,7 +107,9 @@ FILES: Final = WorkKind(
 )
 TYPED_ANSWER: Final = replace(FILES, takes_files=False)
 # An assignment can be changed to this kind after students have submitted, and then keeps their versions.
-NOTHING_TO_SUBMIT: Final = replace(FILES, expects_work=False, takes_files=False, can_resubmit=False)
+NOTHING_TO_SUBMIT: Final = replace(
+    FILES, expects_work=False, takes_files=False, can_resubmit=False, can_have_partners=False
+)
 DISCUSSION: Final = WorkKind(
     has_posts=True,
     expects_work=True,

@@ -1,4 +1,8 @@
-"""The end of a school year: courses are archived together, so that a new roster leaves them as they are."""
+"""The year end of release 0.2.0, which `school.rollover` replaces.
+
+The command remains so that old logs replay, and the queries so that apps of that release work during an
+update. The rollover's preview also takes its counts of unreleased grades from `list_ending_courses`.
+"""
 
 from typing import Annotated
 

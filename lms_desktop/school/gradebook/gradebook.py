@@ -1,6 +1,6 @@
 """The gradebook's records: grading schemes, manual columns and their grades, and overrides of totals."""
 
-from typing import Final
+from typing import Annotated, Final
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
@@ -16,7 +16,9 @@ from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Rec
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
+from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
+from lms_desktop.wire import Since
 
 MAX_MANUAL_COLUMNS: Final = 500
 FINAL_OVERRIDE: Final = 0
@@ -80,9 +82,15 @@ def list_scheme_versions(db: Database, course: int) -> list[SchemeVersionRow]:
 
 
 class LateDefaultRow(Row):
-    """The time zone of a course's default late policy: the school's zone when the course was created."""
+    """What a course's default grading scheme depends on.
+
+    Attributes:
+        zone: The school's time zone when the course was created.
+        follows_calendar: It was created in a school year, so it averages its terms and skips the holidays.
+    """
 
     zone: str
+    follows_calendar: Annotated[bool, Since(3)] = False
 
 
 @query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE))
@@ -91,7 +99,7 @@ def get_late_default(db: Database, course: int) -> list[LateDefaultRow]:
 
     A course that was created under rules version 1 gives no rows, and keeps that version's default policy.
     """
-    sql = "SELECT zone FROM school_late_defaults WHERE course = ?"
+    sql = "SELECT * FROM school_late_defaults WHERE course = ?"
     return fetch_rows(LateDefaultRow, db.execute(sql, (course,)))
 
 
@@ -231,6 +239,7 @@ def list_gradebook_students(
 def _is_own_submission(viewer: Viewer, row: SubmissionTimeRow) -> bool:
     own = (
         "school_submissions WHERE submission = :key AND student = :student",
+        f"{SHARED_SUBMISSIONS_SQL} WHERE submission = :key AND partner = :student",
         "school_topic_posts WHERE post = :key AND author = :student",
     )
     return any(viewer.exists(rows, row.submission) for rows in own)

@@ -1,5 +1,6 @@
 """The school's terms: the periods for which grades are totalled and reported."""
 
+from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 from typing import Annotated, Final
 
@@ -10,8 +11,10 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule
+from lms_desktop.school.report_cards.closed_terms import is_term_closed
+from lms_desktop.school.rules import CommandContext, Effects, RuleResult, register_tables, require, rule
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range, single_line
+from lms_desktop.school.years import SchoolYear, list_years
 
 MAX_TERMS: Final = 500
 """The maximum number of terms in all school years together, including deleted terms."""
@@ -26,7 +29,7 @@ class SchoolTerm(Row, DaySpan):
 
     Attributes:
         id: Chosen at random when it is added. It never changes.
-        year: The name of its school year, such as "2026–27". Terms with the same one form a year.
+        year: The name of its school year, such as "2026–27".
         deleted: A deleted term is kept, so that it can be restored with everything that refers to it.
     """
 
@@ -66,15 +69,44 @@ CREATE TABLE IF NOT EXISTS school_terms (
 @rule(TermsSave, 167, N_("{who} tried to change the terms."), N_("{who} changed the terms."), since=2)
 def _apply_terms_save(db: Database, command: TermsSave, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    require(all(term.first <= term.last for term in command.terms), Outcome.INVALID)
-    merged = {term.id: term for term in (*list_terms(db), *command.terms)}
+    check_terms(db, command.terms, list_years(db))
+    return RuleResult(store_terms(db, command.terms), Changes.SCHOOL | Changes.GRADES)
+
+
+def check_terms(db: Database, changed: Sequence[SchoolTerm], years: Collection[SchoolYear]) -> None:
+    """Reject the command unless the `changed` terms can be saved in a school that will have these `years`."""
+    require(all(term.first <= term.last for term in changed), Outcome.INVALID)
+    saved = {term.id: term for term in list_terms(db)}
+    merged = saved | {term.id: term for term in changed}
     require(len(merged) <= MAX_TERMS, Outcome.TOO_MANY_TERMS)
     require(find_overlap(list(merged.values())) is None, Outcome.TERMS_OVERLAP)
-    rows = tuple(
-        (term.id, term.year, term.name, term.first, term.last, term.deleted) for term in command.terms
-    )
+    finished = {year.name for year in list_years(db) if year.finished}
+    for term in changed:
+        if term != saved.get(term.id):
+            old_year = saved.get(term.id, term).year
+            require(finished.isdisjoint((old_year, term.year)), Outcome.YEAR_FINISHED)
+            require(not is_term_closed(db, term.id), Outcome.TERM_CLOSED)
+    require(find_term_outside(years, merged.values()) is None, Outcome.TERM_OUTSIDE_YEAR)
+
+
+def store_terms(db: Database, terms: Sequence[SchoolTerm]) -> Effects:
+    """Write terms that have passed `check_terms`, and return their rows."""
+    rows = tuple((term.id, term.year, term.name, term.first, term.last, term.deleted) for term in terms)
     db.executemany("INSERT OR REPLACE INTO school_terms VALUES (?, ?, ?, ?, ?, ?)", rows)
-    return RuleResult(rows, Changes.SCHOOL | Changes.GRADES)
+    return rows
+
+
+def find_term_outside(years: Collection[SchoolYear], terms: Iterable[SchoolTerm]) -> SchoolTerm | None:
+    """Return the first undeleted term that is not inside the year that it names, if the school has years."""
+    if not years:
+        return None
+    by_name = {year.name: year for year in years}
+    for term in terms:
+        year = by_name.get(term.year)
+        is_inside = year is not None and year.first <= term.first and term.last <= year.last
+        if not (is_inside or term.deleted):
+            return term
+    return None
 
 
 def find_overlap(terms: list[SchoolTerm]) -> tuple[SchoolTerm, SchoolTerm] | None:

@@ -60,6 +60,7 @@ from lms_desktop.school.schema import (
     Trait,
     length_range,
 )
+from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
 from lms_desktop.wire import Record, Since
 
@@ -73,6 +74,7 @@ class GradeDraft(Command):
         edited_at: When the grader made the edit. Of one grader's concurrent edits, the last wins. None for
             automatic rescoring, which must not win silently over a person's decision.
         declined: A newer submission that staff chose not to count, which then needs no grading.
+        is_copy: It is a partner's copy of the submitter's grade, so a later copy may replace it.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -84,6 +86,7 @@ class GradeDraft(Command):
     content: EncryptedItem
     edited_at: Timestamp | None = None
     declined: Annotated[Number | None, Since(2)] = None
+    is_copy: Annotated[bool, Since(3)] = False
 
 
 class GradeWrappedKey(Record):
@@ -155,7 +158,8 @@ CREATE TABLE IF NOT EXISTS school_grades (
     seen INTEGER,
     edited_at INTEGER,
     conflicting INTEGER NOT NULL,
-    superseded INTEGER NOT NULL
+    superseded INTEGER NOT NULL,
+    is_copy INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX IF NOT EXISTS school_grades_conflicts ON school_grades (assignment) WHERE conflicting;
 CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student);
@@ -179,8 +183,10 @@ CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (po
 def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> AssignmentInfo:
     """Require that the author may grade this student and that the submissions or posts are the student's."""
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
-    sql = """
+    sql = f"""
         SELECT 1 FROM school_submissions WHERE submission = ?1 AND assignment = ?2 AND student = ?3
+        UNION ALL SELECT 1 FROM {SHARED_SUBMISSIONS_SQL}
+            WHERE submission = ?1 AND assignment = ?2 AND partner = ?3
         UNION ALL SELECT 1 FROM school_topic_posts WHERE post = ?1 AND assignment = ?2 AND author = ?3"""
     for submission in {command.submission, command.declined} - {None}:
         require_row(db, Outcome.UNKNOWN_SUBMISSION, sql, (submission, assignment.number, command.student))
@@ -237,6 +243,7 @@ def _insert_grade(
         edited_at=command.edited_at and min(command.edited_at, ctx.timestamp),  # its clock may be fast
         conflicting=conflicting,
         superseded=superseded,
+        is_copy=isinstance(command, GradeDraft) and command.is_copy,
     )
     if command.declined is not None:
         insert(db, "school_declined_submissions", grade=grade, submission=command.declined)
@@ -418,6 +425,7 @@ class GradeRow(EncryptedRow):
     superseded: bool
     position: int
     author_name: str
+    is_copy: Annotated[bool, Since(3)] = False
 
 
 class GradeFileRow(Row):

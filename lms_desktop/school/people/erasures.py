@@ -89,6 +89,12 @@ def erasure_mark(db: Database, person: int) -> int:
     return select_int(db, sql, (person,))
 
 
+def is_erased_leaver(db: Database, person: int) -> bool:
+    """Return whether a person is deactivated, and their data has been erased since they left."""
+    sql = "SELECT count(*) FROM school_departures WHERE person = ? AND (has_unmarked_erasure OR position < ?)"
+    return bool(select_int(db, sql, (person, erasure_mark(db, person))))
+
+
 def require_written_after_erasure(db: Database, person: int, stamp: int) -> None:
     """Reject the command if its content was written before the data of `person` was last erased.
 

@@ -49,6 +49,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.years import course_finished_sql
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Since, decode
 
@@ -70,6 +71,8 @@ NAME_ORDER_SQL = (
     "iif((SELECT sort_by_surname FROM school_settings WHERE id = 1), p.sort_name, 0), p.name, p.person"
 )
 """The ORDER BY terms for ``school_people p``, following the school's setting."""
+StudentNumber = Annotated[str, single_line(limits.MAX_NAME_LENGTH, allow_empty=True), Erasable(""), Since(3)]
+"""A roster's ID in readable form. It is empty unless the school prints it on report cards."""
 ROSTER_HASH_BYTES = 16
 RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
 """A hash of an external ID or email address, by which later rosters are matched. Empty if unknown."""
@@ -93,6 +96,7 @@ class PersonAdd(Command):
     email_hash: RosterHash = b""
     surname: Surname = ""
     sort_name: SortName = b""
+    student_number: StudentNumber = ""
 
 
 class PersonInvite(Command):
@@ -144,6 +148,7 @@ class PersonRename(Command):
     surname: Surname = ""
     sort_name: SortName = b""
     departure: Departure = 0
+    student_number: StudentNumber = ""
 
 
 _ACCEPTANCE_TAG = b"LMS/v1/accept\0"
@@ -173,6 +178,7 @@ CREATE TABLE IF NOT EXISTS school_people (
     username TEXT NOT NULL,
     id_hash BLOB NOT NULL DEFAULT x'',
     email_hash BLOB NOT NULL DEFAULT x'',
+    student_number TEXT NOT NULL DEFAULT '',
     role INTEGER NOT NULL,
     key INTEGER NOT NULL,
     encryption BLOB,
@@ -212,6 +218,7 @@ _ERASED_VALUES: dict[str, str | bytes] = {
     "username": ERASED_USERNAME,
     "id_hash": b"",
     "email_hash": b"",
+    "student_number": "",
 }
 erase_names = column_eraser("school_people", **_ERASED_VALUES)
 
@@ -348,6 +355,7 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
         username=command.username,
         id_hash=command.id_hash,
         email_hash=command.email_hash,
+        student_number=command.student_number,
         role=command.role,
         key=0,
         timestamp=ctx.timestamp,
@@ -499,9 +507,11 @@ def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: Comman
     )
 
 
-@rule(PersonSetActive, since=3)
-def _apply_person_set_active_v3(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
-    """Also withdraw the person's encryption key while they are inactive. A revoked key does not return."""
+def set_account_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
+    """Apply `PersonSetActive` to the account, for the rule of version 3 in `school.cohorts.deactivation`.
+
+    The person's encryption key is withdrawn while they are inactive. A revoked key does not return.
+    """
     result = _apply_person_set_active(db, command, ctx)
     sql = """
         UPDATE school_people SET encryption = (
@@ -605,8 +615,8 @@ def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContex
         (command.name, command.username, command.id_hash, command.email_hash, ctx.index, command.person),
     )
     db.execute(
-        "UPDATE school_people SET surname = ?, sort_name = ? WHERE person = ?",
-        (command.surname, command.sort_name, command.person),
+        "UPDATE school_people SET surname = ?, sort_name = ?, student_number = ? WHERE person = ?",
+        (command.surname, command.sort_name, command.student_number, command.person),
     )
     name, subject_index = row
     return RuleResult(
@@ -645,7 +655,8 @@ class AccountRow(PersonRow):
     """A person with the titles of the ``courses`` that they teach or take.
 
     ``shares_username`` flags a duplicate username, which two administrators can create concurrently.
-    ``is_revoked`` is as in `PersonKeysRow`.
+    ``is_revoked`` is as in `PersonKeysRow`. The courses of finished school years are not listed, and
+    ``has_past_courses`` says whether there are any.
     """
 
     courses: Annotated[tuple[str, ...], length_range(0, MAX_ARRAY_ITEMS)]
@@ -654,6 +665,8 @@ class AccountRow(PersonRow):
     email_hash: bytes
     surname: str = ""
     is_revoked: Annotated[bool, Since(3)] = False
+    student_number: Annotated[str, Since(3)] = ""
+    has_past_courses: Annotated[bool, Since(3)] = False
 
 
 class PersonKeysRow(PersonRow):
@@ -709,26 +722,39 @@ def list_people(db: Database) -> list[PersonRow]:
 def list_accounts(db: Database) -> list[AccountRow]:
     """Return everyone in the school with their course titles, sorted by name."""
     titles: dict[int, list[str]] = {}
-    for person, title in db.execute(
-        """
-        SELECT m.person, r.title
+    with_past_courses = set()
+    for person, title, is_finished in db.execute(
+        f"""
+        SELECT m.person, r.title, {course_finished_sql("m.course")}
         FROM (
             SELECT DISTINCT course, person FROM school_staff
             UNION ALL
             SELECT course, student FROM school_enrolments WHERE active
         ) m
-        JOIN school_courses c ON c.course = m.course
+        JOIN school_courses c ON c.course = m.course AND c.course NOT IN school_class_pages
         JOIN school_revisions r ON r.revision = c.revision
         ORDER BY r.title, m.course
         """
     ):
-        titles.setdefault(person, []).append(title)
+        if is_finished:
+            with_past_courses.add(person)
+        else:
+            titles.setdefault(person, []).append(title)
     shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
     cursor = db.execute(
-        _PEOPLE.format(more=f"{shares} AS shares_username, p.id_hash, p.email_hash, p.surname")
+        _PEOPLE.format(
+            more=f"{shares} AS shares_username, p.id_hash, p.email_hash, p.surname, p.student_number"
+        )
         + f"ORDER BY {NAME_ORDER_SQL}"
     )
-    return fetch_rows(AccountRow, cursor, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
+    return fetch_rows(
+        AccountRow,
+        cursor,
+        lambda row: {
+            "courses": tuple(titles.get(row["person"], ())),
+            "has_past_courses": row["person"] in with_past_courses,
+        },
+    )
 
 
 @query

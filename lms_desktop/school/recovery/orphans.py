@@ -7,6 +7,10 @@ whether an orphan has been handled, and none is restored twice.
 
 from typing import Final
 
+from lms_desktop.school.cohorts.cohorts import CohortLink, CohortSave, cohort_members
+from lms_desktop.school.courses.courses import CourseEnrol
+from lms_desktop.school.rollover.promotions import RolloverSave
+from lms_desktop.school.schema import Command, Database
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
@@ -16,3 +20,20 @@ _CLIENT_SESSION_TAG: Final = domain_tag("orphan-lane")
 def replacement_client_session(record_id: int) -> bytes:
     """Return the client session ID under which the author restores or discards the orphan with this ID."""
     return tagged_hash(_CLIENT_SESSION_TAG, record_id.to_bytes(8, "big"))[:CLIENT_SESSION_BYTES]
+
+
+def students_enrolled_by(db: Database, command: Command) -> tuple[int, ...]:
+    """Return the IDs of the people whom a command may enrol in a course.
+
+    If a disaster recovery loses the command, their submissions have to wait until it is restored.
+    """
+    match command:
+        case CourseEnrol():
+            return command.students
+        case CohortSave():
+            return command.added
+        case RolloverSave():
+            return tuple(each.student for each in command.students)
+        case CohortLink(linked=True):
+            return cohort_members(db, command.cohort)
+    return ()

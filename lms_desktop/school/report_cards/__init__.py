@@ -6,4 +6,6 @@ Read the modules in the order of the work:
   is unrelated to the tutor that answers questions.
 - `term_reports`: each course issues a `TermReport` about each student to their tutor group.
 - `cards`: the tutor group signs a `ReportCard`, and publishes its hash as a `CardSeal` for verification.
+- `card_style`: the school's heading, logo and scale.
+- `closed_terms`: once a term is closed, only a `TermCorrection` changes an issued grade.
 """

@@ -4,15 +4,31 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Annotated, Final
 
+from msgspec import Meta
+
 from lms_desktop.assessment.grading_scheme import Label
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.courses.memberships import first_roster_time
+from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.records import Readers, RecordAddress, RecordContent, RecordPolicy, RecordSave
-from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
+from lms_desktop.school.people.erasures import is_erased_leaver
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.records import (
+    Readers,
+    RecordAddress,
+    RecordContent,
+    RecordPolicy,
+    RecordRow,
+    RecordSave,
+)
+from lms_desktop.school.remote import Remote, Scope
+from lms_desktop.school.report_cards.closed_terms import is_term_closed
+from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_within, tutor_group_of
 from lms_desktop.school.rules import CommandContext, require
-from lms_desktop.school.schema import Database, Number, multiline, single_line
-from lms_desktop.wire import Count, Record
+from lms_desktop.school.schema import Database, Number, Numbers, multiline, single_line
+from lms_desktop.school.years import course_in_year_sql, year_of_term
+from lms_desktop.wire import Count, Record, Since
 
 MAX_COMMENT_LENGTH: Final = 1_500
 MAX_DRAFT_LENGTH: Final = 10_000
@@ -22,10 +38,15 @@ It exceeds the limit of an issued comment, so that an overlong draft can be save
 another computer.
 """
 MAX_OVERRIDE_LENGTH: Final = 30
+MAX_REASON_LENGTH: Final = 200
+DEFAULT_COEFFICIENT: Final = 100
+MAX_COEFFICIENT: Final = 10_000
 MAX_TERMS_PER_COURSE: Final = 100
 _FIGURES_BYTES: Final = 1_024
 """The padding allowance for all of a term report's fields except the comment, at their largest size."""
 
+Coefficient = Annotated[int, Meta(ge=0, le=MAX_COEFFICIENT)]
+"""A subject's weight in the mean of a report card, in hundredths."""
 ReportComment = Annotated[str, multiline(MAX_COMMENT_LENGTH)]
 OverrideGrade = Annotated[str, single_line(MAX_OVERRIDE_LENGTH, allow_empty=True)]
 
@@ -93,6 +114,7 @@ class TermDraft(RecordContent):
         audited=False,
         since=2,
     )
+    OUTLIVES_COURSE = True
 
     override: OverrideGrade = ""
     comment: Annotated[str, multiline(MAX_DRAFT_LENGTH)] = ""
@@ -110,10 +132,56 @@ class TutorComment(TermDraft):
     POLICY = replace(TermDraft.POLICY, label=N_("Comment for a report card"))
 
 
+class SubjectCoefficient(RecordContent):
+    """The coefficient with which a course issues its term grades. Its slot is 0."""
+
+    TYPE = "subject-coefficient"
+    POLICY = RecordPolicy(
+        N_("Coefficient"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True, since=3
+    )
+    OUTLIVES_AUTHOR = True
+
+    coefficient: Coefficient
+
+
+class IssuedGrade(RecordContent):
+    """The student's copy of the grade in a `TermReport`, from which their app gets the same totals as staff.
+
+    Its only part (`RecordSave.parts`) is that report's ID. It counts only while that report is the current
+    one, so it needs no rules of its own for conflicts, withdrawals and closed terms.
+    """
+
+    TYPE = "issued-grade"
+    POLICY = RecordPolicy(
+        N_("Issued grade"),
+        Changes.GRADES,
+        per_student=True,
+        readers=Readers.RELEASED,
+        max_slots=MAX_TERMS_PER_COURSE,
+        audited=False,
+        since=3,
+    )
+    OUTLIVES_COURSE = True
+
+    total: ReportedTotal
+    is_override: bool
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which is the same for every grade."""
+        return _FIGURES_BYTES // 4
+
+
 class TermReport(RecordContent):
     """A snapshot of a student's term grade and comment, which a course issues to their tutor group.
 
-    Issuing the report again replaces it.
+    Issuing the report again replaces it, until the term is closed.
+
+    Attributes:
+        override: What the teacher typed over the calculated total, or "".
+        typed_total: The total that `override` stands for. If it is None, as it always was before rules
+            version 3, an override appears only on the card and changes no total in the gradebook.
+        reason: Why a `TermCorrection` was made.
     """
 
     TYPE = "term-report"
@@ -125,30 +193,101 @@ class TermReport(RecordContent):
         max_slots=MAX_TERMS_PER_COURSE,
         since=2,
     )
+    OUTLIVES_COURSE = True
 
     tutor_group: Number
     figures: TermFigures
     override: OverrideGrade
     comment: ReportComment
+    typed_total: Annotated[ReportedTotal | None, Since(3)] = None
+    coefficient: Annotated[Coefficient, Since(3)] = DEFAULT_COEFFICIENT
+    reason: Annotated[str, single_line(MAX_REASON_LENGTH, allow_empty=True), Since(3)] = ""
+
+    @property
+    def total(self) -> ReportedTotal:
+        """The term total that was issued."""
+        return self.typed_total or self.figures.term
+
+    def for_student(self) -> IssuedGrade:
+        """Return the part that the student can read before their card is released."""
+        return IssuedGrade(self.total, self.typed_total is not None)
 
     @property
     def padding_size(self) -> int:
         """The padded size in bytes, which depends only on the rough length of the comment."""
-        return _FIGURES_BYTES + len(self.comment.encode())
+        return _FIGURES_BYTES + len(self.comment.encode()) + len(self.reason.encode())
 
     def reading_course(self, slot: int) -> int:
         return self.tutor_group
 
     @classmethod
     def allowed_reading_course(cls, db: Database, address: RecordAddress) -> int:
-        tutor_group = tutor_group_of(db, address.student)
+        tutor_group = tutor_group_of(db, address.student, address.slot)
         require(tutor_group, Outcome.NO_TUTOR_GROUP)
         return tutor_group
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a term report that names an assignment, because a report is about the whole course."""
+        """Reject a report in a closed term, a correction in an open one, and either with an assignment."""
         require(command.assignment is None, Outcome.INVALID)
+        if cls is TermCorrection:
+            require(is_term_closed(db, command.slot), Outcome.INVALID)
+        else:
+            require(not is_term_closed(db, command.slot), Outcome.TERM_CLOSED)
+
+    @classmethod
+    def validate_deletion(cls, db: Database, address: RecordAddress) -> None:
+        require(not is_term_closed(db, address.slot), Outcome.TERM_CLOSED)
+
+
+class TermCorrection(TermReport):
+    """A report that is issued in a closed term, with a reason. The original report is kept beside it.
+
+    It has its own type so that nodes, which cannot read it, can tell it from a report that was written
+    offline before the term was closed.
+    """
+
+    TYPE = "term-correction"
+    POLICY = replace(TermReport.POLICY, label=N_("Correction of a term grade"), versions=20, since=3)
+
+
+REPORT_TYPES: Final = (TermReport, TermCorrection)
+_REPORT_TYPES_SQL: Final = f"('{TermReport.TYPE}', '{TermCorrection.TYPE}')"
+
+
+def is_current_report_sql(record: str) -> str:
+    """Return the SQL condition that a ``school_records`` row is a grade's newest report or correction."""
+    return f"""{record}.type IN {_REPORT_TYPES_SQL} AND NOT EXISTS (
+        SELECT 1 FROM school_records n WHERE n.course = {record}.course AND n.type IN {_REPORT_TYPES_SQL}
+            AND n.assignment = 0 AND n.student = {record}.student AND n.slot = {record}.slot
+            AND n.position > {record}.position)"""
+
+
+def _list_student_records(db: Database, course: int, students: Numbers, condition: str) -> list[RecordRow]:
+    sql = f"""
+        SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name
+        FROM school_records d {join_item("d.item", "d.student")}
+        JOIN school_people p ON p.person = ei.author
+        WHERE d.course = ? AND d.assignment = 0 AND d.student IN {id_list_sql(students)}
+            AND ei.staff_wrapped_key <> x'00' AND {condition}
+        ORDER BY d.position"""
+    return fetch_rows(RecordRow, db.execute(sql, (course,)))
+
+
+@query
+def list_current_reports(db: Database, course: int, students: Numbers) -> list[RecordRow]:
+    """Return a course's newest report or correction for each term and each of these students."""
+    return _list_student_records(db, course, students, is_current_report_sql("d"))
+
+
+@query(remote=Remote("students", rows=Scope.OWN_WORK, arguments=Scope.COURSE))
+def list_issued_grades(db: Database, course: int, students: Numbers) -> list[RecordRow]:
+    """Return the students' copies (`IssuedGrade`) of the rows of `list_current_reports`."""
+    condition = f"""d.type = '{IssuedGrade.TYPE}' AND d.is_released AND EXISTS (
+        SELECT 1 FROM school_record_parts k CROSS JOIN school_records r ON r.item = k.part
+        WHERE k.item = d.item AND (r.course, r.student, r.slot) = (d.course, d.student, d.slot)
+            AND {is_current_report_sql("r")})"""
+    return _list_student_records(db, course, students, condition)
 
 
 class ReceivedReportRow(Row):
@@ -161,26 +300,71 @@ class ReceivedReportRow(Row):
 @query
 def list_received_reports(db: Database, course: int, term: int) -> list[ReceivedReportRow]:
     """Return the current reports of a term that were issued to the tutor group `course`."""
-    sql = """
+    sql = f"""
         SELECT d.item, r.title FROM school_item_recipients k
-        CROSS JOIN school_records d ON d.item = k.item AND d.type = :type AND d.slot = :term
+        CROSS JOIN school_records d ON d.item = k.item AND d.slot = :term
         CROSS JOIN school_courses c ON c.course = d.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
-        WHERE k.recipient = :course AND k.wrapped_key <> x'00' AND NOT EXISTS (
-            SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = d.type AND n.assignment = 0
-                AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)
+        WHERE k.recipient = :course AND k.wrapped_key <> x'00' AND {is_current_report_sql("d")}
         ORDER BY d.position"""
-    arguments = {"type": TermReport.TYPE, "term": term, "course": course}
+    arguments = {"term": term, "course": course}
     return fetch_rows(ReceivedReportRow, db.execute(sql, arguments))
 
 
-_TAKES_COURSE_SQL = """(
-    ((e.active OR e.timestamp >= :end) AND NOT EXISTS (SELECT 1 FROM school_absences b
-        WHERE b.course = e.course AND b.student = e.student AND b.left_at < :end AND b.joined_at >= :end))
-    OR (e.active AND NOT EXISTS (SELECT 1 FROM school_enrolments o
-        CROSS JOIN school_absences b ON b.course = o.course AND b.student = o.student
-        WHERE o.student = e.student AND b.joined_at < :end)))"""
-"""The enrolment ``e`` counts for the term that ends at ``:end``. See `list_term_students`."""
+class ReportedTermRow(Row):
+    """A term in which a student has grades, her tutor group for it, and the newest grade's log position."""
+
+    term: int
+    tutor_group: int
+    position: int
+
+
+@query
+def list_reported_terms(db: Database, student: int) -> list[ReportedTermRow]:
+    """Return the terms for which any course has issued or corrected a grade of a student."""
+    sql = f"""
+        SELECT d.slot, max(d.position) FROM school_enrolments e
+        CROSS JOIN school_records d ON d.course = e.course AND d.type IN {_REPORT_TYPES_SQL}
+            AND d.assignment = 0 AND d.student = e.student
+        WHERE e.student = ? GROUP BY d.slot ORDER BY d.slot"""
+    return [
+        ReportedTermRow(term_id, tutor_group_of(db, student, term_id), position)
+        for term_id, position in db.execute(sql, (student,)).fetchall()
+    ]
+
+
+def _find_term(db: Database, term_end: int) -> tuple[int, int]:
+    """Return the ID of the term that ends at `term_end`, and a time on its first day. Both are 0 if none."""
+    for term_id, first in db.execute(
+        "SELECT id, first FROM school_terms WHERE NOT deleted ORDER BY first DESC"
+    ):
+        if time_within(first) < term_end:
+            return term_id, time_within(first)
+    return 0, 0
+
+
+def _list_ever_enrolled(db: Database, course: int) -> list[int]:
+    sql = "SELECT student FROM school_enrolments WHERE course = ? ORDER BY student"
+    return [student for (student,) in db.execute(sql, (course,))]
+
+
+def _find_term_courses(db: Database, student: int, term_end: int) -> set[int]:
+    """Return the IDs of the courses that report on a student for a term. See `list_term_students`."""
+    if is_erased_leaver(db, student):
+        return set()
+    term_id, _start = _find_term(db, term_end)
+    left_class = find_term_class(db, student, term_id).left_at
+    sql = """SELECT b.owner, b.joined_at, b.left_at FROM school_memberships b
+        CROSS JOIN school_courses c ON c.course = b.owner WHERE b.student = ?"""
+    periods = db.execute(sql, (student,)).fetchall()
+    if any(joined_at < term_end for _course, joined_at, _left_at in periods):
+        moment = min(term_end, left_class)
+        return {course for course, joined_at, left_at in periods if joined_at < moment <= left_at}
+    return {
+        course
+        for course, _joined_at, left_at in periods
+        if left_at >= left_class and first_roster_time(db, course) >= term_end
+    }
 
 
 class TermStudentRow(Row):
@@ -193,12 +377,15 @@ class TermStudentRow(Row):
 def list_term_students(db: Database, course: int, term_end: int) -> list[TermStudentRow]:
     """Return the students on whom a course should report for the term that ends at `term_end` (Unix ms).
 
-    These are the students who were enrolled just before the term ended or, for an unfinished term, are
-    enrolled now. A student who had no course at all by then is assumed to have been added to the app late, so
-    their current courses count.
+    These are its students at the end of the term, and those who took it until they left their last class
+    during the term. A course that was entered into the app only after the term reports on the students who
+    had no course before or, if there are none, on its current students.
     """
-    sql = f"SELECT e.student FROM school_enrolments e WHERE e.course = :course AND {_TAKES_COURSE_SQL}"
-    return fetch_rows(TermStudentRow, db.execute(sql, {"course": course, "end": term_end}))
+    students = _list_ever_enrolled(db, course)
+    expected = [each for each in students if course in _find_term_courses(db, each, term_end)]
+    if not expected and first_roster_time(db, course) >= term_end:
+        expected = [each for each in students if is_enrolled(db, course, each)]
+    return list(map(TermStudentRow, expected))
 
 
 class ExpectedReportRow(Row):
@@ -213,15 +400,22 @@ class ExpectedReportRow(Row):
 def list_expected_reports(db: Database, course: int, term_end: int) -> list[ExpectedReportRow]:
     """Return which courses owe a term report on each student of the tutor group `course`.
 
-    Tutor groups are left out, as are courses that were archived before `term_end` (Unix ms).
+    The term ends at `term_end` (Unix ms). Tutor groups and the courses of other years are left out, as are
+    courses that were archived before the term began.
     """
+    term_id, start = _find_term(db, term_end)
     sql = f"""
-        SELECT e.student, e.course, r.title FROM school_enrolments own
-        CROSS JOIN school_enrolments e ON e.student = own.student
+        SELECT e.student, e.course, r.title FROM school_enrolments e
         CROSS JOIN school_courses c ON c.course = e.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
-        WHERE own.course = :course AND own.active AND e.course <> :course
-            AND e.course NOT IN (SELECT course FROM school_tutor_groups)
-            AND (NOT c.archived OR c.archived_at >= :end) AND {_TAKES_COURSE_SQL}
-        ORDER BY e.student, e.course"""
-    return fetch_rows(ExpectedReportRow, db.execute(sql, {"course": course, "end": term_end}))
+        WHERE e.student = :student AND e.course NOT IN (SELECT course FROM school_tutor_group_history)
+            AND e.course NOT IN school_class_pages
+            AND (NOT c.archived OR c.archived_at > :start) AND {course_in_year_sql("e.course", ":year")}
+        ORDER BY e.course"""
+    expected = []
+    for student in _list_ever_enrolled(db, course):
+        if tutor_group_of(db, student, term_id) == course:
+            taken = _find_term_courses(db, student, term_end)
+            cursor = db.execute(sql, {"student": student, "start": start, "year": year_of_term(db, term_id)})
+            expected += [row for row in fetch_rows(ExpectedReportRow, cursor) if row.course in taken]
+    return expected

@@ -1,7 +1,7 @@
 """Each student's submission and grading status per assignment, and progress per course.
 
 ``school_submission_status`` holds the IDs of a student's current submission and grades for an assignment.
-In a discussion, the submission is their first post.
+In a discussion, the submission is their first post. A confirmed partner's is that of their classmate.
 Extensions and exemptions are encrypted, so queries take the `Accommodations` that the caller has decrypted.
 """
 
@@ -20,6 +20,7 @@ from lms_desktop.school.courses.assignments import (
     SubmissionType,
 )
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
+from lms_desktop.school.courses.memberships import OPEN, PERIODS_JSON_SQL, gaps_between
 from lms_desktop.school.courses.overrides import (
     ACCOMMODATIONS_CTE,
     EXEMPT_SQL,
@@ -117,6 +118,7 @@ class SubmissionStatusRow(Row):
         script_state: The state of the student's scanned test. Set only for staff, and only for work on paper.
         has_script_change: The scanned test was saved or withdrawn after the draft grade, or differs from the
             one that was released with the grade. Set in the same cases as `script_state`.
+        is_shared: `submission` is that of a classmate, whose confirmed partner the student is.
     """
 
     course: int
@@ -156,6 +158,7 @@ class SubmissionStatusRow(Row):
     submission_type: Annotated[SubmissionType, Since(2)] = SubmissionType.FILES
     script_state: Annotated[ScriptState | None, Since(2)] = None
     has_script_change: Annotated[bool, Since(2)] = False
+    is_shared: Annotated[bool, Since(3)] = False
 
     @property
     def expects_work(self) -> bool:
@@ -360,11 +363,16 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
         JOIN school_person_keys y ON y.person = p.person AND y.key = p.first_key
         WHERE o.assignment = a.assignment AND o.timestamp BETWEEN e.timestamp AND y.timestamp
     ) ELSE 0 END AS is_selection_unreadable,
-    {_IS_RETURNED} AS needs_resubmission,
-    a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp ELSE k.archived_at END AS left_at,
+    {_IS_RETURNED} AS needs_resubmission, coalesce(s.student <> e.student, 0) AS is_shared,
+    a.timestamp AS published, k.archived_at,
+    CASE WHEN NOT EXISTS (
+        SELECT 1 FROM school_memberships b
+        WHERE b.owner = e.course AND b.student = e.student
+            AND b.joined_at <= a.timestamp AND b.left_at = {OPEN}
+    ) THEN {PERIODS_JSON_SQL} END AS periods,
     CASE WHEN e.timestamp > a.timestamp THEN (
-        SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
-        WHERE b.course = e.course AND b.student = e.student AND b.joined_at > a.timestamp) END AS absences
+        SELECT json_group_array(json_array(z.left_at, z.joined_at)) FROM school_course_pauses z
+        WHERE z.course = e.course) END AS pauses
 FROM school_assignments a
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_courses k ON k.course = a.course
@@ -435,11 +443,18 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
         timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
         if not SubmissionType(row["submission_type"]).kind.expects_work:
             timing = deadlines.Timing.ON_TIME
-    periods = json.loads(row["absences"]) if row["absences"] else []
-    if row["left_at"] is not None:
-        periods.append((row["left_at"], deadlines.NO_DUE_DATE))
-    absences = tuple((start if start > row["published"] else 0, end) for start, end in periods)
-    return {"due": deadline.due, "reason": deadline.reason, "absences": absences, "timing": timing}
+    return {"due": deadline.due, "reason": deadline.reason, "absences": _absences(row), "timing": timing}
+
+
+def _absences(row: dict[str, Any]) -> deadlines.Absences:
+    """Return when the student was not a member, or the course was archived, since the work's publication."""
+    gaps = list(gaps_between(json.loads(row["periods"]))) if row["periods"] else []
+    if row["pauses"]:
+        gaps += json.loads(row["pauses"])
+    if row["archived_at"] is not None:
+        gaps.append((row["archived_at"], OPEN))
+    published = row["published"]
+    return tuple((start if start > published else 0, end) for start, end in gaps if end > published)
 
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
@@ -730,7 +745,9 @@ _WITH_DRAFTS = f"""{_HAS_SCRIPT_CHANGE} AS has_script_change,
     t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AS needs_grading"""
 _WITHOUT_DRAFTS = f"""0 AS has_script_change, 0 AS has_draft,
     t.submission IS NOT NULL AND {_RELEASED_FOR} IS NOT t.submission AS needs_grading"""
-_MAY_BE_WAIVED = f"(e.timestamp > a.timestamp AND r.due < e.timestamp AND {EXPECTS_WORK_SQL})"
+_LAST_JOINED = """max(e.timestamp, (
+    SELECT max(b.joined_at) FROM school_memberships b WHERE b.owner = e.course AND b.student = e.student))"""
+_MAY_BE_WAIVED = f"({_LAST_JOINED} > max(a.timestamp, r.due) AND {EXPECTS_WORK_SQL})"
 """An SQL condition: the student joined after the due date, so even a count depends on their own dates."""
 
 _PROGRESS = f"""

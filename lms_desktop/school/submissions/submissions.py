@@ -62,13 +62,12 @@ from lms_desktop.school.schema import (
     Trait,
 )
 from lms_desktop.school.submissions.arrivals import is_trusted_gateway, proof_counts
+from lms_desktop.school.submissions.partners import get_own_submission, including_partners, set_own_submission
 from lms_desktop.school.submissions.submission_status import (
     ADMITTED_SQL,
     FIRST_ACCEPTED_SQL,
     HELD_SQL,
     SUBMITTED_SQL,
-    get_current_records,
-    set_current_record,
 )
 from lms_desktop.trust.receipts import required_attestations
 from lms_desktop.wire import Since
@@ -431,23 +430,24 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
     student = command.collected_from or ctx.author
     arrived = arrival_time(db, command, ctx)
     assignment, held = _check_submission(db, command, ctx, arrived)
-    current = get_current_records(db, assignment.number, student).submission
+    current = get_own_submission(db, assignment.number, student)
     conflicting = held or _is_conflicting(db, command, student, current, ctx, arrived)
     submission = require_new_item(db, ctx)
     holders = require_attestations(db, command, ctx)
     placement = SubmissionPlacement(assignment.course, assignment.number, holders, arrived, conflicting, held)
     version = store_submission(db, command, ctx, placement)
     if not conflicting:
-        set_current_record(db, assignment.number, student, "submission", submission)
+        set_own_submission(db, assignment.number, student, submission)
         if command.attempt is not None:
             close_attempt(db, command.attempt, assignment.number, student, submission, ctx)
-    return assignment.rule_result(
+    result = assignment.rule_result(
         (submission, version, conflicting, arrived),
         Changes.SUBMISSIONS | Changes.PROGRESS,
         count=version,
         person=command.collected_from,
         student=student,
     )
+    return including_partners(db, result)
 
 
 @rule(
@@ -481,10 +481,11 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
         "UPDATE school_submissions SET held = 0, conflicting = 0, accepted_at = ? WHERE submission = ?",
         (ctx.timestamp, command.submission),
     )
-    set_current_record(db, number, student, "submission", command.submission)
-    return assignment.rule_result(
+    set_own_submission(db, number, student, command.submission)
+    result = assignment.rule_result(
         (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version, person=student
     )
+    return including_partners(db, result)
 
 
 def _require_submission(db: Database, submission: int) -> tuple[int, int, int]:
@@ -506,7 +507,7 @@ def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: C
     require(not is_quiz(db, number), Outcome.NOT_FOR_QUIZZES)
     assignment, dates = _require_open_assignment(db, number, command.permit, ctx)
     require(not dates.is_past_closing(ctx.timestamp), Outcome.ASSIGNMENT_CLOSED)
-    current = get_current_records(db, number, student).submission
+    current = get_own_submission(db, number, student)
     require(current == command.submission, Outcome.SUBMISSION_REPLACED)
     require(not deadlines.has_passed(dates.deadline.due, ctx.timestamp), Outcome.PAST_DUE)
     require_no_row(
@@ -520,10 +521,11 @@ def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: C
         "UPDATE school_submissions SET withdrawn = ? WHERE submission = ?",
         (ctx.timestamp, command.submission),
     )
-    set_current_record(db, number, student, "submission", None)
-    return assignment.rule_result(
+    set_own_submission(db, number, student, None)
+    result = assignment.rule_result(
         (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version, student=ctx.author
     )
+    return including_partners(db, result)
 
 
 class SubmissionRow(EncryptedRow):

@@ -8,11 +8,12 @@ from lms_desktop.school.cohorts.cohorts import (
     CohortLink,
     CohortSave,
     list_cohorts,
-    students_enrolled_by,
 )
 from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, CourseUnenrol, is_enrolled
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename, PersonSetActive
+from lms_desktop.school.recovery.orphans import students_enrolled_by
+from lms_desktop.school.rollover.promotions import RolloverSave, StudentClasses
 from tests.school.first_week import reset_person_keys
 from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom
@@ -94,3 +95,5 @@ def test_recovery_knows_whose_enrolment_a_lost_command_held(classroom: Classroom
         CohortSave(cohort, "7A", (classroom.ann,), ()),
     ):
         assert students_enrolled_by(classroom.world.db, command) == (classroom.ann,)
+    promotion = RolloverSave(1, students=(StudentClasses(classroom.ann, (1,)),))
+    assert students_enrolled_by(classroom.world.db, promotion) == (classroom.ann,)

@@ -1,0 +1,186 @@
+"""The rules for school years, and for the classes and courses that belong to them."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import Holiday
+from lms_desktop.school.cohorts.cohorts import (
+    CohortDelete,
+    CohortLink,
+    CohortSave,
+    list_cohorts,
+    list_year_cohorts,
+)
+from lms_desktop.school.courses.courses import CourseArchive, CourseRow, get_course, is_enrolled
+from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, YearCourses, YearFinish
+from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.report_cards.closed_terms import list_closed_terms
+from lms_desktop.school.years import (
+    SchoolYear,
+    current_year,
+    utc_day,
+    year_of_cohort,
+    year_of_term,
+)
+from tests.school.world import ADMIN, Classroom
+
+THIS_YEAR = 9
+NEXT_YEAR = 4
+
+
+class School:
+    """A classroom in the middle of a year, whose class 7A takes its course. Next year has been added."""
+
+    def __init__(self, room: Classroom) -> None:
+        self.room = room
+        self.world = room.world
+        today = to_local(self.world.now, "UTC").toordinal()
+        self.year = SchoolYear(THIS_YEAR, "This", today - 150, today + 150)
+        self.following = SchoolYear(NEXT_YEAR, "Next", today + 214, today + 514)
+        self.term = SchoolTerm(7, "This", "Autumn", self.year.first, today)
+        self.cohort = self.world.accept(ADMIN, CohortSave(None, "7A", (room.outsider,), ()))
+        self.world.accept(ADMIN, CohortLink(room.course, self.cohort, True))
+        self.world.accept(
+            ADMIN, CalendarSave((self.year, self.following), (self.term,), default_year=THIS_YEAR)
+        )
+
+    def course(self, course_id: int = 0) -> CourseRow:
+        return get_course(self.world.db, course_id or self.room.course, ADMIN)[0]
+
+    def add_next_class(self) -> int:
+        return self.world.accept(ADMIN, CohortSave(None, "8A", (self.room.outsider,), (), NEXT_YEAR))
+
+
+@pytest.fixture
+def school(classroom: Classroom) -> School:
+    return School(classroom)
+
+
+def test_the_current_year_is_the_first_that_is_neither_over_nor_finished() -> None:
+    first = SchoolYear(1, "A", 100, 199)
+    second = SchoolYear(2, "B", 300, 399)
+    for day, expected in ((1, first), (199, first), (200, second), (999, second)):
+        assert current_year([first, second], day) == expected
+    assert current_year([replace(first, finished=True), second], first.first) == second
+    assert current_year([replace(first, finished=True)], first.first) is None
+
+
+def test_an_inconsistent_calendar_is_rejected(school: School) -> None:
+    year = school.year
+    for command, expected in (
+        (CalendarSave((replace(year, last=school.following.first),)), Outcome.YEARS_OVERLAP),
+        (CalendarSave((replace(school.following, name=year.name),)), Outcome.DUPLICATE),
+        (CalendarSave((replace(year, last=year.first - 1),)), Outcome.INVALID),
+        (CalendarSave((replace(year, holidays=(Holiday(1, 2),)),)), Outcome.INVALID),
+        (CalendarSave((replace(year, finished=True),)), Outcome.INVALID),
+        (CalendarSave((replace(year, name="Renamed"),)), Outcome.TERM_OUTSIDE_YEAR),
+        (TermsSave((replace(school.term, last=year.last + 1),)), Outcome.TERM_OUTSIDE_YEAR),
+        (CalendarSave(removed=(THIS_YEAR,)), Outcome.YEAR_IN_USE),
+        (CalendarSave(default_year=99), Outcome.UNKNOWN_YEAR),
+        (CohortSave(None, "9A", (), (), 99), Outcome.UNKNOWN_YEAR),
+    ):
+        assert school.world.reject(ADMIN, command) is expected
+
+
+def test_a_taught_year_cannot_be_reused_for_the_next_one(school: School) -> None:
+    school.world.accept(ADMIN, CalendarSave(removed=(NEXT_YEAR,)))
+    year = replace(school.following, id=THIS_YEAR)
+    term = replace(school.term, year=year.name, first=year.first, last=year.last)
+    assert school.world.reject(ADMIN, CalendarSave((year,), (term,))) is Outcome.YEAR_IN_USE
+
+
+def test_a_year_that_was_typed_in_the_past_can_be_corrected(classroom: Classroom) -> None:
+    today = utc_day(classroom.world.now)
+    year = SchoolYear(THIS_YEAR, "This", today - 365, today - 65)
+    classroom.world.accept(ADMIN, CalendarSave((year,), default_year=THIS_YEAR))
+    classroom.world.accept(ADMIN, CalendarSave((replace(year, first=today, last=today + 300),)))
+
+
+def test_a_finished_year_cannot_change(school: School) -> None:
+    world = school.world
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    moved = replace(school.term, year="Next", first=school.following.first, last=school.following.last)
+    for command in (
+        TermsSave((moved,)),
+        TermsSave((replace(school.term, deleted=True),)),
+        TermsSave((SchoolTerm(8, "This", "Extra", school.year.last, school.year.last),)),
+        CalendarSave((school.year,)),
+        CalendarSave(removed=(THIS_YEAR,)),
+        CohortSave(school.cohort, "7A", (school.room.ann,), ()),
+        CohortSave(None, "7B", (), (), THIS_YEAR),
+        CohortDelete(school.cohort),
+        CohortLink(school.room.course, school.cohort, False),
+        CourseSetYears(school.room.course, (NEXT_YEAR,)),
+    ):
+        assert world.reject(ADMIN, command) is Outcome.YEAR_FINISHED
+    assert year_of_term(world.db, school.term.id) == THIS_YEAR
+    world.accept(ADMIN, YearFinish(THIS_YEAR, finished=False))
+    world.accept(ADMIN, CohortSave(school.cohort, "7 Blue", (), ()))
+
+
+def test_finishing_closes_only_the_terms_that_have_begun(school: School) -> None:
+    future = SchoolTerm(8, "This", "Summer", school.year.last, school.year.last)
+    school.world.accept(ADMIN, TermsSave((future,)))
+    school.world.accept(ADMIN, YearFinish(THIS_YEAR))
+    assert [row.term for row in list_closed_terms(school.world.db)] == [school.term.id]
+
+
+def test_finishing_leaves_what_was_prepared_for_next_year(school: School) -> None:
+    world = school.world
+    prepared = world.add_course(school.room.instructor)
+    assert school.course(prepared).years == (THIS_YEAR,)
+    world.accept(ADMIN, CourseSetYears(prepared, (NEXT_YEAR,)))
+    assert world.reject(ADMIN, CohortLink(prepared, school.cohort, True)) is Outcome.WRONG_YEAR
+    world.accept(ADMIN, CohortLink(prepared, school.add_next_class(), True))
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    assert school.course().archived
+    assert not school.course(prepared).archived
+    assert [row.title for row in list_cohorts(world.db)] == ["8A"]
+    assert [row.title for row in list_year_cohorts(world.db, THIS_YEAR)] == ["7A"]
+    assert school.course(world.add_course(school.room.instructor)).year_name == "Next"
+
+
+def test_a_continued_course_stays_open_and_follows_its_new_class(school: School) -> None:
+    world = school.world
+    room = school.room
+    world.accept(room.instructor, CourseSetYears(room.course, (NEXT_YEAR, THIS_YEAR)))
+    cohort = school.add_next_class()
+    world.accept(ADMIN, CohortLink(room.course, cohort, True))
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    assert school.course().years == (THIS_YEAR, NEXT_YEAR)
+    assert not school.course().archived
+    world.accept(ADMIN, CohortSave(cohort, "8A", (), (room.outsider,)))
+    assert not is_enrolled(world.db, room.course, room.outsider)
+
+
+def test_a_course_with_a_class_or_grades_cannot_move(school: School) -> None:
+    world = school.world
+    room = school.room
+    move = CourseSetYears(room.course, (NEXT_YEAR,))
+    assert world.reject(ADMIN, move) is Outcome.COURSE_HAS_CLASS
+    world.accept(ADMIN, CohortLink(room.course, school.cohort, False))
+    essay = world.add_assignment(room.instructor, room.course)
+    world.release_grades(room.instructor, essay, world.draft_grade(room.instructor, essay, room.ann))
+    assert world.reject(ADMIN, move) is Outcome.COURSE_HAS_GRADES
+    world.accept(ADMIN, CourseSetYears(room.course, (THIS_YEAR, NEXT_YEAR)))
+    assert world.reject(ADMIN, move) is Outcome.COURSE_HAS_GRADES
+
+
+def test_a_reopened_course_of_an_existing_school_keeps_its_students(classroom: Classroom) -> None:
+    world = classroom.world
+    cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
+    world.accept(ADMIN, CohortLink(classroom.course, cohort, True))
+    years = (SchoolYear(1, "Old", 100, 199, finished=True), SchoolYear(2, "New", 300, 399))
+    world.accept(ADMIN, CalendarSave(years, courses=(YearCourses(1, (classroom.course,)),), default_year=2))
+    world.accept(ADMIN, CohortSave(cohort, "7A", (), (classroom.outsider,)))
+    assert is_enrolled(world.db, classroom.course, classroom.outsider)
+
+
+def test_deleting_all_years_gives_a_school_without_years(school: School) -> None:
+    deleted = replace(school.term, deleted=True)
+    school.world.accept(ADMIN, CalendarSave(terms=(deleted,), removed=(THIS_YEAR, NEXT_YEAR)))
+    assert school.course().years == ()
+    assert year_of_cohort(school.world.db, school.cohort) == 0
