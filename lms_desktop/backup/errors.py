@@ -15,6 +15,18 @@ class BackupFolderUnavailableError(BackupError):
     code = "backup_unavailable"
 
 
+class UnknownDriveError(BackupError):
+    """The backup folder is not on a drive that held it before."""
+
+    code = "backup_unknown_drive"
+
+
+class BackupCancelledError(BackupError):
+    """The user stopped the backup, or the other process of a relayed backup did."""
+
+    code = "backup_cancelled"
+
+
 class BackupFolderFullError(BackupError):
     """The backup folder has too little free space."""
 

@@ -3,6 +3,7 @@
     FOLDER/lms-backup-<school>/       <school>: the first 16 hex digits of the cluster ID
       backup-<UTC time>-<id>.list     one index per backup, written last
       parts/ab/<hash in hex>          encrypted parts, shared between backups
+      drive                           a random ID, by which scheduled backups recognise the drive
       writing                         the lock file, naming the writer's host and process
 
 All functions block on the disk: call them from a thread or subprocess.
@@ -31,7 +32,11 @@ from lms_desktop.backup.errors import (
 from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
 from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.system import filesystem
-from lms_desktop.system.platform_hints import GRANT_BACKUP_ACCESS, SERVICE_PATH_LIMITS
+from lms_desktop.system.platform_hints import (
+    GRANT_BACKUP_ACCESS,
+    GRANT_BACKUP_WRITE_ACCESS,
+    SERVICE_PATH_LIMITS,
+)
 from lms_desktop.trust.primitives import EncryptionKey
 
 PREFIX: Final = "lms-backup-"
@@ -39,7 +44,10 @@ LOCK_FILE: Final = "writing"
 LOCK_STALE_S: Final = 600.0
 """Another machine's lock is considered abandoned after this long without a refresh."""
 
-_PERMISSION_ERRNOS = {errno.EACCES, errno.EPERM, errno.EROFS}
+PERMISSION_ERRNOS: Final = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
+
+_held_locks: set[Path] = set()
+"""The locks that this process holds. It cannot delete its lock file from a drive that was unplugged."""
 
 ProgressCallback = Callable[[int, int], None]
 """Called with (bytes done, total bytes). It may raise to abort the operation."""
@@ -229,13 +237,15 @@ def _genesis(part: BackupPart, content: bytes) -> bytes:
     raise CorruptBackupError(translatable("The backup index is damaged or has been tampered with"))
 
 
-def unavailable_error(path: Path, error: OSError) -> BackupFolderUnavailableError:
+def unavailable_error(
+    path: Path, error: OSError, *, is_writing: bool = False
+) -> BackupFolderUnavailableError:
     """Convert an `OSError` on a backup path to an error with advice for the user."""
     step = translatable(
         "Check that the drive or network share is connected and that this computer can write to it."
     )
-    if error.errno in _PERMISSION_ERRNOS:
-        step = translatable(GRANT_BACKUP_ACCESS)
+    if error.errno in PERMISSION_ERRNOS:
+        step = translatable(GRANT_BACKUP_WRITE_ACCESS if is_writing else GRANT_BACKUP_ACCESS)
     return BackupFolderUnavailableError(
         translatable("Cannot access the backup folder ({strerror})", strerror=error.strerror or error),
         location=str(path),
@@ -248,7 +258,8 @@ def write_lock(school_dir: Path) -> Iterator[Callable[[], None]]:
     """Hold the exclusive write lock on a school's subfolder.
 
     Yields:
-        A function to call regularly so that the lock does not go stale.
+        A function to call regularly so that the lock does not go stale. It raises `OSError` if the lock
+        file is gone, which means that the drive was unplugged or another one is now at the same path.
 
     Raises:
         BackupFolderLockedError: Another writer holds the lock.
@@ -261,19 +272,23 @@ def write_lock(school_dir: Path) -> Iterator[Callable[[], None]]:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except FileExistsError as error:
         raise _locked_error(path) from error
-    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        file.write(owner)
     touched = time.monotonic()
 
     def refresh() -> None:
         nonlocal touched
+        path.stat()
         if time.monotonic() - touched > LOCK_STALE_S / 20:
             touched = time.monotonic()
             os.utime(path)
 
+    _held_locks.add(path)
     try:
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(owner.encode())
+            filesystem.fsync(file)  # An empty lock file would block the next backup until it went stale.
         yield refresh
     finally:
+        _held_locks.discard(path)
         with contextlib.suppress(OSError):
             filesystem.remove(path)
 
@@ -282,7 +297,9 @@ def _break_stale_lock(path: Path) -> None:
     """Remove the lock if its local owner is dead or its remote owner stopped refreshing it."""
     host, _, process = filesystem.read(path).decode("utf-8", "replace").partition(" ")
     pid, _, start_time = process.partition(" ")
-    if host == socket.gethostname() and pid.isdigit():
+    if host == socket.gethostname() and pid == str(os.getpid()):
+        dead = path not in _held_locks
+    elif host == socket.gethostname() and pid.isdigit():
         dead = _process_start_time(int(pid)) != start_time
     else:
         probe = path.with_name(f"{LOCK_FILE}.{os.getpid()}.new")  # to read the file server's clock
@@ -306,7 +323,7 @@ def _locked_error(path: Path) -> BackupFolderLockedError:
     return BackupFolderLockedError(
         translatable("Another backup is being saved to this folder"),
         location=str(path.parent),
-        hint=translatable("Wait for it to finish, then try again."),
+        hint=translatable("Wait for it to finish. If it was interrupted, try again in ten minutes."),
     )
 
 

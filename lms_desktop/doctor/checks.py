@@ -27,6 +27,7 @@ from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.machines import MachineRow
+from lms_desktop.system import cpu_check
 from lms_desktop.system.platform_hints import START_SERVICE
 
 PORTS = (DEFAULT_PORT, DEFAULT_FILES_PORT)
@@ -34,7 +35,11 @@ PORTS = (DEFAULT_PORT, DEFAULT_FILES_PORT)
 
 def run_checks(data_dir: Path, name: str = "") -> list[Finding]:
     """Check this machine or, if `name` is given, its connection to that machine."""
-    return asyncio.run(_run_checks(data_dir, name))
+    findings = asyncio.run(_run_checks(data_dir, name))
+    if not name and not cpu_check.is_supported():
+        error = cpu_check.unsupported_cpu_error()
+        findings.insert(0, Finding("processor", Health.FAULT, error.message, error.hint))
+    return findings
 
 
 async def _run_checks(data_dir: Path, name: str) -> list[Finding]:

@@ -50,7 +50,7 @@ async def check_gateway(link: Link, snapshot: NodeSnapshot) -> list[Finding]:
         return [
             _fault(
                 _("The gateway's computer was removed or no longer stores the school's files."),
-                _("Choose another computer in Settings > Access settings."),
+                _("Choose another computer in School settings > Access settings."),
             )
         ]
     probes = [probe_gateway(settings.url, snapshot.info.cluster_id or b"")]
@@ -117,7 +117,7 @@ async def _probe_gateway(http: aiohttp.ClientSession, url: str, cluster_id: byte
 async def _probe_page(http: aiohttp.ClientSession, url: str, gateway_url: str) -> Finding:
     fix = _(
         "Publish the output of “lms-desktop gateway --export-site” there with the headers that it prints, "
-        "or correct the web page address in Settings > Access settings."
+        "or correct the web page address in School settings > Access settings."
     )
     async with http.get(url, allow_redirects=False) as page:
         if page.status != HTTPStatus.OK:

@@ -3,9 +3,6 @@
 import asyncio
 import time
 from dataclasses import dataclass
-from pathlib import Path
-
-import psutil
 
 from lms_desktop import __version__
 from lms_desktop.client.errors import ClientError, NodeRequestError
@@ -15,7 +12,6 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.backup.plan import OVERDUE_MS
 from lms_desktop.node.consensus.validation import MAX_CLOCK_SKEW_MS
-from lms_desktop.node.machine.data_dir import find_partition
 from lms_desktop.node.transport import peer_transport
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
@@ -487,7 +483,7 @@ async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[F
     text = ngettext("The last backup is {n} day old.", "The last backup is {n} days old.", days).format(
         n=days
     )
-    if age > OVERDUE_MS:
+    if state.failed_ms or age > OVERDUE_MS:
         return [
             Finding(
                 "backup",
@@ -498,9 +494,7 @@ async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[F
         ]
     if problem := await _backup_folder_problem(link):
         return [Finding("backup", Health.FAULT, problem, _("Check the backup folder, then run a backup."))]
-    partitions = psutil.disk_partitions(all=True)
-    data_disk = find_partition(link.data_dir, partitions)
-    if data_disk is not None and data_disk == find_partition(Path(state.folder), partitions):
+    if local_backup.is_on_own_disk:
         return [
             Finding(
                 "backup",

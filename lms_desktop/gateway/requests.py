@@ -49,6 +49,7 @@ from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadP
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.records import OwnRecordSave, RecordSeen
 from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.submissions.partners import PartnerName
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorExchange
@@ -63,6 +64,7 @@ COMMANDS: Final = frozenset(
     for command in (
         Submission,
         SubmissionWithdraw,
+        PartnerName,
         AnnouncementSeen,
         AssignmentSeen,
         GradeSeen,

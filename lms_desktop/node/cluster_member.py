@@ -205,6 +205,7 @@ class ClusterMember:
             backups,
             tutor,
             address_tracker,
+            membership,
         )
         close_last = replication_client.close, replication_server.close, host.step_down, app_service.close
         self._close_callbacks = *(component.close for component in to_close), *close_last
@@ -403,7 +404,8 @@ class ClusterMember:
         self._transport.versions.update_alarm(self.host.alarms)
         self._app_service.update_alarms()
         self._publish_status()
-        if self._lifecycle.state is MachineState.GUEST and self._membership.must_rejoin:
+        must_rejoin = self._lifecycle.state is MachineState.GUEST and self._membership.must_rejoin
+        if must_rejoin and not self._membership.is_saving:  # The write would restore a deleted file.
             _log.info("guest enrolment expired; rejoining")
             guest.clear_identity(self._local_machine.folder)  # The provisioning file is kept.
             self._lifecycle.restart()

@@ -1,8 +1,9 @@
 """Errors that prevent a node from starting or from serving a request."""
 
 import sqlite3
+from pathlib import Path
 
-from lms_desktop.errors import Text, UserFacingError
+from lms_desktop.errors import Text, UserFacingError, translatable
 
 
 class NodeError(UserFacingError):
@@ -65,6 +66,20 @@ class DiskFullError(NodeError):
     """The disk that holds the data folder is full."""
 
     code = "disk_full"
+
+
+class DiskFailedError(NodeError):
+    """The disk reported an I/O error. If it concerns the log, the node must stop."""
+
+    def __init__(self, folder: Path, cause: Exception) -> None:
+        reason = getattr(cause, "strerror", None) or str(cause)
+        super().__init__(
+            translatable("This computer's disk could not save the latest changes: {reason}", reason=reason),
+            location=str(folder),
+            hint=translatable(
+                "Continue on another computer and restart this one. If this happens again, replace its disk."
+            ),
+        )
 
 
 class PortInUseError(NodeError):

@@ -18,7 +18,13 @@ from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node import upgrade
 from lms_desktop.node.bootstrap import NodeState, bootstrap_cluster, open_node_state
 from lms_desktop.node.cluster_member import ClusterMember
-from lms_desktop.node.errors import ClusterMismatchError, NodeError, PeerError, RequestRejectedError
+from lms_desktop.node.errors import (
+    ClusterMismatchError,
+    DiskFailedError,
+    NodeError,
+    PeerError,
+    RequestRejectedError,
+)
 from lms_desktop.node.machine.alarms import make_alarm
 from lms_desktop.node.machine.boots import BootRegistry
 from lms_desktop.node.machine.data_dir import DataDirectory
@@ -127,6 +133,9 @@ class Node:
             await self.lifecycle.wait_for_stop()
             _log.info("node stopping")
         failure = self.lifecycle.failure
+        if isinstance(failure, DiskFailedError):
+            write_startup_status(self._folder, as_text(failure), failed=True)
+            raise failure
         if failure is not None:
             raise NodeError(
                 f"The background service stopped unexpectedly: {failure}",
@@ -354,22 +363,25 @@ class Node:
         )
 
     def _run_admin_request(self, request: local.RunAdminRequest) -> Any:
-        """Run a request that an administrator signed for this machine and boot."""
+        """Run a request that someone with the necessary role signed for this machine and boot."""
         signed = SignedRequest.parse(request.signed_request)
         cluster_id = self.cluster_id
-        key = active_signing_key(self._storage.db, signed.author, Role.ADMINISTRATOR)
+        administrator_key = active_signing_key(self._storage.db, signed.author, Role.ADMINISTRATOR)
+        key = administrator_key or active_signing_key(self._storage.db, signed.author, Role.INSTRUCTOR)
         if (
-            cluster_id is None
-            or key is None
-            or (signed.machine, signed.nonce) != (self.machine, self.identity.nonce)
-            or not signed.verify(cluster_id, key)
+            cluster_id is not None
+            and key is not None
+            and (signed.machine, signed.nonce) == (self.machine, self.identity.nonce)
+            and signed.verify(cluster_id, key)
         ):
-            raise RequestRejectedError(
-                "not_allowed",
-                translatable("Only an administrator can do this"),
-                hint=translatable("Sign in as an administrator and try again."),
-            )
-        return self._server.dispatch_admin_request(signed.request)
+            admin_request, handler = self._server.parse_admin_request(signed.request)
+            if administrator_key is not None or isinstance(admin_request, local.StaffRequest):
+                return handler(admin_request)
+        raise RequestRejectedError(
+            "not_allowed",
+            translatable("Only an administrator can do this"),
+            hint=translatable("Sign in as an administrator and try again."),
+        )
 
     def _create_school(self, request: local.CreateSchool) -> None:
         """Bootstrap a new cluster on this machine. Repeating the request has no effect."""

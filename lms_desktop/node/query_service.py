@@ -70,8 +70,7 @@ class QueryService:
             async with self._lock:
                 if self._closed:
                     break  # type: ignore[unreachable]  # closed while waiting
-                if not self._host.is_disk_full:  # Back-to-back reads would keep erased data in the WAL.
-                    self._host.run_guarded(self._host.storage.purge_wal)
+                await self._host.purge_wal()  # Back-to-back reads would keep erased data in the WAL.
                 applied, pages = await asyncio.wrap_future(
                     self._worker.submit(self._read, query, bytes(request.arguments))
                 )

@@ -75,6 +75,12 @@ class AdminRequest(Request[None]):
     """Base class of administrator-only requests, which are signed and sent in `RunAdminRequest`."""
 
 
+class StaffRequest(AdminRequest):
+    """Base class of the signed requests that an instructor may send too."""
+
+    SINCE = 3
+
+
 class RunAdminRequest(Request[None]):
     """Execute an `AdminRequest` that an administrator signed for this machine's current boot."""
 
@@ -882,16 +888,22 @@ class BackupContents(Extensible):
 
 
 class CompletedBackup(Extensible):
-    """A backup that was written and verified. `name` is the file name of its index."""
+    """A backup that was written and verified.
+
+    Attributes:
+        name: The file name of its index.
+        is_on_own_disk: It is on the computer's own disk, so it would be lost with the computer.
+    """
 
     created_ms: int
     name: str
     contents: BackupContents
     new_bytes: int
+    is_on_own_disk: Annotated[bool, Since(3)] = False
 
 
 class BackupProgress(Extensible):
-    """The progress, in bytes, of a running `operation`: "backup" or "check"."""
+    """The progress, in bytes, of a running `operation`: "backup", "relay" or "check"."""
 
     operation: str
     done: int
@@ -916,6 +928,7 @@ class BackupState(Extensible):
         check_result: A description of the last verification.
         overdue: No machine has made a backup for two days. If there never was one, only the first storage
             node reports this.
+        is_drive_unknown: The last attempt found another drive, which `BackUpToNewDrive` would accept.
     """
 
     folder: str
@@ -929,6 +942,7 @@ class BackupState(Extensible):
     check_result: Text
     last: SchoolBackup | None
     overdue: bool
+    is_drive_unknown: Annotated[bool, Since(3)] = False
 
 
 class GetBackupState(Request[BackupState]):
@@ -962,6 +976,19 @@ class ConfigureBackup(AdminRequest):
 
 class StartBackup(AdminRequest):
     """Start a backup now."""
+
+
+class BackUpToNewDrive(AdminRequest):
+    """Start a backup now, and recognise the drive at the backup folder's path from now on."""
+
+    SINCE = 3
+
+
+class RelayBackup(StaffRequest):
+    """Send a backup to an app that listens on a loopback port (`backup.relay`). Responds when it is saved."""
+
+    port: Annotated[int, Meta(ge=1, le=65_535)]
+    token: Hash
 
 
 class VerifyBackup(AdminRequest):

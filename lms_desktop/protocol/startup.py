@@ -25,7 +25,8 @@ def write_startup_status(data_dir: Path, message: Text, *, failed: bool = False)
     """Publish this process's status to all accounts, unless the disk is full."""
     with contextlib.suppress(OSError):
         content = msgspec.json.encode(StartupStatus(message, failed, os.getpid()))
-        filesystem.write_atomically(data_dir / STARTUP_FILE, content, 0o644)
+        # It is not synced, so that it can also report a failing fsync.
+        filesystem.write_atomically(data_dir / STARTUP_FILE, content, 0o644, durable=False)
 
 
 def clear_startup_status(data_dir: Path) -> None:

@@ -70,6 +70,11 @@ def fsync(file: IO[bytes]) -> None:
     os.fsync(file.fileno())
 
 
+def fsync_data(file: IO[bytes]) -> None:
+    """Like `fsync` for an unbuffered file, but skip its timestamps where possible, which saves a seek."""
+    getattr(os, "fdatasync", os.fsync)(file.fileno())
+
+
 def fsync_directory(path: Path) -> None:
     """Make the creation, renaming and deletion of a directory's entries durable, where that is supported."""
     try:
@@ -83,13 +88,14 @@ def fsync_directory(path: Path) -> None:
             raise
 
 
-def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
+def write_atomically(path: Path, data: bytes, mode: int = 0o600, *, durable: bool = True) -> None:
     """Durably replace a file. After a crash or an OSError it has either the old or the new contents.
 
     Args:
         path: The file to create or replace. Calls for the same path must not overlap.
         data: The new contents.
         mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
+        durable: If False, nothing is synced, so a power cut may lose or empty the file.
     """
     # The temporary name is short, because `path` may be at the length limit. It is not random, so that
     # crashes leave at most one such file.
@@ -98,7 +104,8 @@ def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
     try:
         with open(temp_path, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
             file.write(data)
-            fsync(file)
+            if durable:
+                fsync(file)
         if mode & ~temp_path.stat().st_mode:  # Undo the umask. FAT refuses even a needless chmod.
             temp_path.chmod(mode)
         if os.name == "nt" and mode & stat.S_IROTH:
@@ -110,7 +117,8 @@ def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
         with suppress(OSError):
             remove(temp_path)
         raise
-    fsync_directory(path.parent)
+    if durable:
+        fsync_directory(path.parent)
 
 
 def retry_if_locked(operation: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:

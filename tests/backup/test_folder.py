@@ -266,7 +266,7 @@ def test_backup_resumes_after_folder_fills_up_or_disconnects(
 ) -> None:
     school = source_with_files(8)
     with monkeypatch.context() as patch:
-        fail_writes(patch, 9, number)
+        fail_writes(patch, 10, number)  # the lock and nine parts
         with pytest.raises(error, match=message):
             back_up(tmp_path, school)
     assert folders.list_backups(tmp_path / "share") == []
@@ -303,11 +303,18 @@ def test_missing_folder_is_not_created(tmp_path: Path) -> None:
 
 
 def test_free_space_is_checked_before_writing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    usage = type("Usage", (), {"free": writer.MARGIN_BYTES})()
+    usage = type("Usage", (), {"free": writer.MIN_MARGIN_BYTES})()
     monkeypatch.setattr(shutil, "disk_usage", lambda path: usage)
-    with pytest.raises(BackupFolderFullError, match=re.escape(f"{writer.MARGIN_BYTES:,} are available")):
+    with pytest.raises(BackupFolderFullError, match=re.escape(f"{writer.MIN_MARGIN_BYTES:,} are available")):
         back_up(tmp_path, source_with_files())
     assert parts_in(tmp_path) == set()
+
+
+def test_a_small_school_fits_on_a_nearly_full_drive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    usage = type("Usage", (), {"free": 30 << 20})()
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: usage)
+    back_up(tmp_path, source_with_files())
+    assert parts_in(tmp_path)
 
 
 def test_concurrent_backup_is_rejected(tmp_path: Path) -> None:
@@ -432,3 +439,48 @@ def test_repeating_a_backup_pushes_out_no_older_one_but_repairs_damage(tmp_path:
     assert [listing.path for listing in folders.list_backups(tmp_path)] == [newer, older]
     folders.part_path(newer.parent, folders.read_index(newer).parts[0].hash).unlink()
     folders.verify_backup(repeat(), check_progress, None)
+
+
+def test_a_backup_is_reported_only_if_every_fsync_succeeds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    school = source_with_files(1)
+    earlier = back_up(tmp_path, school).path
+    school.add_file(7, chunks=1)
+    school.next_day()
+    synced: set[int] = set()
+    monkeypatch.setattr(os, "fsync", lambda descriptor: synced.add(os.fstat(descriptor).st_ino))
+    for successes in range(100):
+        with monkeypatch.context() as patch:
+            fail_writes(patch, successes, errno.EIO)
+            try:
+                path = back_up(tmp_path, school).path
+                break
+            except BackupFolderUnavailableError:
+                assert_contains(earlier, source_with_files(1))
+    assert_contains(path, school)
+    if os.name != "nt":  # Windows cannot sync a directory.
+        directories = {path.parent, path.parent / "parts", *(part.parent for part in parts_in(tmp_path))}
+        assert {directory.stat().st_ino for directory in directories} <= synced
+
+
+def test_another_drive_at_the_same_path_ends_the_backup(tmp_path: Path) -> None:
+    school = source_with_files()
+    share = tmp_path / "share"
+    earlier = back_up(tmp_path, school).path
+    shutil.copytree(share, tmp_path / "other")
+    school.next_day()
+
+    def swap(done: int, total: int) -> None:
+        if done and not (tmp_path / "unplugged").exists():
+            share.rename(tmp_path / "unplugged")
+            (tmp_path / "other").rename(share)
+
+    with pytest.raises(BackupFolderUnavailableError):
+        back_up(tmp_path, school, progress=swap)
+    assert [listing.path for listing in folders.list_backups(share)] == [earlier]
+
+    # The first drive still has the lock file of this process.
+    shutil.rmtree(share)
+    (tmp_path / "unplugged").rename(share)
+    assert_contains(back_up(tmp_path, school).path, school)

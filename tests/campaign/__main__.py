@@ -15,6 +15,7 @@ from pathlib import Path
 
 from tests.campaign.lab import ViolationError
 from tests.campaign.run import Campaign
+from tests.campaign.schedule import FaultKind
 from tests.campaign.soak import SoakTest
 from tests.support.network import REQUIREMENTS, can_use_namespaces
 
@@ -26,6 +27,9 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=time.time_ns() % (1 << 31))
     parser.add_argument("--machines", type=int, choices=(3, 5), default=5)
     parser.add_argument("--pace", type=float, default=1.0, help="scale factor for fault durations")
+    parser.add_argument(
+        "--only", nargs="+", type=FaultKind, choices=FaultKind, default=(), help="inject only these kinds"
+    )
     network = parser.add_mutually_exclusive_group()
     network.add_argument(
         "--namespaces", action="store_true", help="require network namespaces for partitions"
@@ -51,6 +55,7 @@ def main() -> int:
                 options.machines,
                 namespaces=namespaces,
                 pace=options.pace,
+                only=options.only,
                 log=log,
             )
             print(asyncio.run(campaign.run()))

@@ -10,13 +10,17 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.node.transport import cluster_file
 from tests.campaign.machines import Machine
 from tests.campaign.schedule import CLOCK_SKEW_MS, CLUSTER_WIDE, LEADER, Fault, FaultKind
+from tests.support.link_delay import delayed
 from tests.support.network import DOWN, Network, Shape, pairs
+from tests.support.slow_disk import LOG_FILES, STALLED_MS
 
 POLL_INTERVAL_S = 0.5
 DAMAGED_BYTES = 8192
 RATES_MBIT_PER_S = (0.256, 2, 20)
 QUEUES_MS = (50, 1000)
 LOSSES = (0.01, 0.05)
+ROUND_TRIPS_MS = (100, 400, 800)
+FSYNC_DELAYS_MS = (30, 200, 1000)
 FADING_SHAPES = (Shape(20), Shape(2, loss=0.01), Shape(0.256, loss=0.01), DOWN, Shape(2))
 """A laptop is carried out of range and back."""
 
@@ -58,6 +62,10 @@ class FaultInjector:
             FaultKind.SLOW: self._slow,
             FaultKind.LOSSY: self._lose_packets,
             FaultKind.FADING: self._fade,
+            FaultKind.DELAYED: self._delay,
+            FaultKind.SLOW_DISK: self._slow_disk,
+            FaultKind.STALLED_DISK: self._slow_disk,
+            FaultKind.STALLED_BLACKOUT: self._cut_all_power_during_stall,
             FaultKind.FULL_DISK: self._fill_disk,
             FaultKind.CLOCK: self._skew_clock,
             FaultKind.CORRUPTION: self._lose_disk,
@@ -112,6 +120,24 @@ class FaultInjector:
     async def _cut_all_power(self, _: Machine, fault: Fault) -> None:
         await asyncio.gather(*(asyncio.to_thread(member.cut_power) for member in self._machines))
         await self._start_all(fault)
+
+    async def _cut_all_power_during_stall(self, machine: Machine, fault: Fault) -> None:
+        """Stall the logs of all other machines, and sometimes this one's, before a blackout.
+
+        Outboxes keep working, so commands keep arriving. One that is acknowledged too early is lost, because
+        the other machines start first and elect a leader.
+        """
+        await self._wait_healthy()
+        others = [member for member in self._machines if member is not machine]
+        with contextlib.ExitStack() as stalls:
+            for member in self._random.choice((others, self._machines)):
+                assert member.slow_disk is not None
+                stalls.enter_context(member.slow_disk.fault(delay_ms=STALLED_MS, paths=LOG_FILES))
+            await asyncio.sleep(fault.hold_s)
+            await asyncio.gather(*(asyncio.to_thread(member.cut_power) for member in self._machines))
+        await asyncio.gather(*(member.restart() for member in others))
+        await asyncio.sleep(fault.hold_s)
+        machine.start()
 
     async def _start_all(self, fault: Fault) -> None:
         await asyncio.sleep(fault.hold_s)
@@ -193,6 +219,10 @@ class FaultInjector:
     async def _fade(self, machine: Machine, fault: Fault) -> None:
         await self._shape(machine, fault, FADING_SHAPES)
 
+    async def _delay(self, machine: Machine, fault: Fault) -> None:
+        with delayed(machine.cable, self._random.choice(ROUND_TRIPS_MS)):
+            await asyncio.sleep(fault.hold_s)
+
     async def _shape(self, machine: Machine, fault: Fault, shapes: Sequence[Shape]) -> None:
         """Give the machine's link each shape in turn, for equal parts of the fault's duration."""
         try:
@@ -203,6 +233,13 @@ class FaultInjector:
             await asyncio.to_thread(self._network.heal)
 
     # --- disks and clocks ---
+
+    async def _slow_disk(self, machine: Machine, fault: Fault) -> None:
+        assert machine.slow_disk is not None
+        is_stalled = fault.kind is FaultKind.STALLED_DISK
+        delay_ms = STALLED_MS if is_stalled else self._random.choice(FSYNC_DELAYS_MS)
+        with machine.slow_disk.fault(delay_ms=delay_ms):
+            await asyncio.sleep(fault.hold_s)
 
     async def _fill_disk(self, machine: Machine, fault: Fault) -> None:
         await asyncio.to_thread(machine.fill_up)

@@ -10,6 +10,7 @@ from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
 from tests.node.launcher import node_command
+from tests.support.slow_disk import SlowDisk
 from tests.support.two_rooms import Computer
 
 SNAPSHOT_INTERVAL = 100
@@ -31,6 +32,7 @@ class Machine(Computer):
     is_disrupted: bool = False
     stopped: bool = False
     disk: Disk | None = None
+    slow_disk: SlowDisk | None = None
     image: Path | None = None
 
     def __post_init__(self) -> None:
@@ -40,11 +42,14 @@ class Machine(Computer):
     def set_clock(self, ahead_ms: int) -> None:
         """Skew the clock forward from the next start."""
         node = node_command(snapshot_interval=SNAPSHOT_INTERVAL, ahead_ms=ahead_ms)
-        self.command = (*self.network.command_prefix(self.index), *node)
+        disk_prefix = self.slow_disk.command_prefix if self.slow_disk is not None else ()
+        self.command = (*self.network.command_prefix(self.index), *disk_prefix, *node)
 
     def mount(self) -> None:
         """Put the data folder on its own `Disk`."""
         self.disk = Disk(self.data)
+        self.slow_disk = SlowDisk(self.folder)
+        self.set_clock(0)
 
     @property
     def run_id(self) -> tuple[int, int] | None:

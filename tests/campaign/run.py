@@ -30,6 +30,7 @@ from tests.campaign.schedule import SHAPED_LINKS, Fault, FaultKind, group_overla
 from tests.campaign.workload import LARGE_FILE_BYTES, SMALL_FILE_BYTES, RecordedSubmission, Workload
 from tests.e2e.lab import has_blob, read_single_file
 from tests.support.network import NamespaceNetwork, Network
+from tests.support.slow_disk import can_slow_disks
 
 CLIENTS = 4
 REPLICATION_TIMEOUT_S = 60.0
@@ -82,6 +83,7 @@ class Campaign:
         *,
         namespaces: bool,
         pace: float = 1.0,
+        only: Sequence[FaultKind] = (),
         log: Callable[[str], None],
     ) -> None:
         self._folder = folder
@@ -89,9 +91,10 @@ class Campaign:
         self._count = count
         self._machines = machines
         self._pace = pace
+        self._only = only
         self._log = log
         self._network = NamespaceNetwork(machines + 1) if namespaces else Network()
-        self._disks = can_mount_disks(folder / "disk-test")
+        self._disks = can_slow_disks() and can_mount_disks(folder / "disk-test")
         self._healed_at: list[float] = []
 
     async def run(self) -> CampaignReport:
@@ -103,6 +106,7 @@ class Campaign:
             links=self._network.can_partition,
             disks=self._disks,
             pace=self._pace,
+            only=self._only,
         )
         self._log(
             f"seed {self._seed}: {self._count} faults, {self._machines} machines, "

@@ -31,6 +31,10 @@ class FaultKind(StrEnum):
     SLOW = "slow link"
     LOSSY = "lossy link"
     FADING = "fading link"
+    DELAYED = "delayed link"
+    SLOW_DISK = "slow disk"
+    STALLED_DISK = "stalled disk"
+    STALLED_BLACKOUT = "blackout during a stall"
     FULL_DISK = "full disk"
     CLOCK = "clock ahead"
     CORRUPTION = "corrupt ledger"
@@ -56,6 +60,10 @@ WEIGHTS = {
     FaultKind.SLOW: 2,
     FaultKind.LOSSY: 2,
     FaultKind.FADING: 2,
+    FaultKind.DELAYED: 2,
+    FaultKind.SLOW_DISK: 2,
+    FaultKind.STALLED_DISK: 2,
+    FaultKind.STALLED_BLACKOUT: 3,
     FaultKind.FULL_DISK: 3,
     FaultKind.CLOCK: 1,
     FaultKind.CORRUPTION: 2,
@@ -63,9 +71,11 @@ WEIGHTS = {
     FaultKind.WIPE: 1,
     FaultKind.TWO_LOST: 1,
 }
-SHAPED_LINKS = frozenset({FaultKind.SLOW, FaultKind.LOSSY, FaultKind.FADING})
-"""These last `SHAPED_HOLD_FACTOR` times as long as the others, so that transfers outlive their timeouts."""
-SHAPED_HOLD_FACTOR = 8
+SHAPED_LINKS = frozenset({FaultKind.SLOW, FaultKind.LOSSY, FaultKind.FADING, FaultKind.DELAYED})
+SLOW_DISKS = frozenset({FaultKind.SLOW_DISK, FaultKind.STALLED_DISK})
+LONG_FAULTS = SHAPED_LINKS | SLOW_DISKS
+"""These last `LONG_HOLD_FACTOR` times as long as the others, so that they outlive the nodes' timeouts."""
+LONG_HOLD_FACTOR = 8
 NETWORK_FAULTS = SHAPED_LINKS | frozenset(
     {
         FaultKind.ISOLATE,
@@ -76,13 +86,21 @@ NETWORK_FAULTS = SHAPED_LINKS | frozenset(
         FaultKind.POWER_CUT_ISOLATED,
     }
 )
-DISK_FAULTS = frozenset(
-    {FaultKind.FULL_DISK, FaultKind.POWER_CUT, FaultKind.POWER_CUT_ISOLATED, FaultKind.BLACKOUT}
+DISK_FAULTS = SLOW_DISKS | frozenset(
+    {
+        FaultKind.FULL_DISK,
+        FaultKind.POWER_CUT,
+        FaultKind.POWER_CUT_ISOLATED,
+        FaultKind.BLACKOUT,
+        FaultKind.STALLED_BLACKOUT,
+    }
 )
-"""These need loop-mounted disks."""
+"""These need loop-mounted disks, and a C compiler for `SlowDisk`."""
 DISK_LOST = frozenset({FaultKind.CORRUPTION, FaultKind.ROLLBACK, FaultKind.WIPE, FaultKind.TWO_LOST})
 """Only a minority may lose its disks, so these wait until the cluster has recovered."""
-CLUSTER_WIDE = frozenset({FaultKind.KILL_ALL, FaultKind.BLACKOUT, FaultKind.PAUSE_ALL})
+CLUSTER_WIDE = frozenset(
+    {FaultKind.KILL_ALL, FaultKind.BLACKOUT, FaultKind.STALLED_BLACKOUT, FaultKind.PAUSE_ALL}
+)
 EXCLUSIVE = DISK_LOST | NETWORK_FAULTS | CLUSTER_WIDE
 """These never start while another fault is active."""
 CONVERGE_EVERY = 10
@@ -114,7 +132,14 @@ class Fault:
 
 
 def plan_faults(
-    seed: int, count: int, machines: int, *, links: bool, disks: bool, pace: float = 1.0
+    seed: int,
+    count: int,
+    machines: int,
+    *,
+    links: bool,
+    disks: bool,
+    pace: float = 1.0,
+    only: Sequence[FaultKind] = (),
 ) -> list[Fault]:
     """Return `count` faults. Every available kind occurs once before any repeats.
 
@@ -122,12 +147,13 @@ def plan_faults(
         links: Network faults are available.
         disks: Loop-mounted disks are available.
         pace: Scales all durations.
+        only: If given, the kinds to choose from.
     """
     random = Random(seed)
     excluded = (frozenset() if links else NETWORK_FAULTS) | (frozenset() if disks else DISK_FAULTS)
     if machines < MIN_SIZE_FOR_TWO_LOSSES:
         excluded |= {FaultKind.TWO_LOST}
-    kinds = [kind for kind in FaultKind if kind not in excluded]
+    kinds = [kind for kind in only or FaultKind if kind not in excluded]
     first = random.sample(kinds, len(kinds))
     more = random.choices(kinds, [WEIGHTS[kind] for kind in kinds], k=max(0, count - len(first)))
     faults: list[Fault] = []
@@ -143,7 +169,7 @@ def plan_faults(
             and not previous.converge
             and not previous.overlaps
         )
-        hold_factor = SHAPED_HOLD_FACTOR if kind in SHAPED_LINKS else 1
+        hold_factor = LONG_HOLD_FACTOR if kind in LONG_FAULTS else 1
         faults.append(
             Fault(
                 number,

@@ -53,9 +53,10 @@ class HostNode:
         return [bytes(row[0]) for row in self.storage.db.execute("SELECT payload FROM opaque ORDER BY idx")]
 
     def crash(self) -> None:
-        """Stop abruptly, losing everything that was not fsynced."""
+        """Stop abruptly, losing the open transaction."""
         self.host._closed = True
-        self.storage.db.close()
+        self.storage.rollback()
+        self.storage.close()
 
     def close(self) -> None:
         self.host.close()

@@ -54,6 +54,7 @@ def test_pages_show_the_state_applied_when_the_query_arrived(tmp_path: Path) -> 
             rename_everyone(node, "Before")
             first = await service.run(PEOPLE)
             assert first.applied == node.ledger.applied
+            await node.host.flush()  # The host itself changes no table during a sync.
             rename_everyone(node, "After")
             assert names(service, await service.run(PEOPLE)) == ["After"] * 4
             assert names(service, first) == ["Before"] * 4
@@ -96,7 +97,7 @@ def test_erasure_during_a_query_reaches_the_result_and_the_disk(
             service.on_purge()
             resume.set()
             assert names(service, await result) == ["Erased"] * 4
-            assert (node.folder / "ledger.db-wal").stat().st_size == 0
+            assert b"Secret name" not in (node.folder / "ledger.db-wal").read_bytes()
 
     monkeypatch.setitem(QUERIES, "list_people", QUERIES["list_people"]._replace(run=slow_query))
     run(scenario())

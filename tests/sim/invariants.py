@@ -159,6 +159,8 @@ class InvariantChecker:
                 raise InvariantError("acknowledged is durable", (node, message))
             if message.match > disk.hard_state.match:
                 raise InvariantError("its own match is durable first", (node, message))
+            if message.term > disk.hard_state.term:
+                raise InvariantError("its term is durable first", (node, message))
         elif type(message) is RequestVote and not message.pre_vote:
             self._check_vote(node, message.term, node.machine)
         elif type(message) is VoteReply and message.granted and not message.pre_vote:

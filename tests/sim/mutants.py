@@ -88,7 +88,7 @@ RAFT_RULES: dict[str, Mutant] = {
         Leader.quorum_index, "return index if index >= self.term_start_index else 0", "return index", seed=1
     ),
     "replies from earlier terms are ignored": _mutant(
-        Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=2
+        Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None"
     ),
     "messages from earlier boots are ignored": Mutant(
         (
@@ -102,7 +102,7 @@ RAFT_RULES: dict[str, Mutant] = {
     ),
     "a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=14),
     "no change before a commit of the term": _mutant(
-        Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=61
+        Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=21
     ),
     "only one change is pending at a time": _mutant(
         Leader.propose_configuration, "if configurations.index > commit:", "if False:"
@@ -120,7 +120,7 @@ RAFT_RULES: dict[str, Mutant] = {
         Leader.reconfigure,
         "self.is_voter = self._server in configuration.voters",
         "self.is_voter = True",
-        seed=8,
+        seed=12,
     ),
     "nobody deposes a healthy leader": _mutant(
         Election.on_request_vote, "if has_leader and not request.transfer:", "if False:", seed=12
@@ -246,7 +246,7 @@ FLOODS: dict[str, Mutant] = {
 CORRUPTION: dict[str, Mutant] = {
     "corrupt entries": _mutant(first_corrupt_index, "head != entry.head", "False"),
     "corrupt segment payloads": _mutant(
-        find_invalid_payload, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=6
+        find_invalid_payload, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=3
     ),
 }
 """Mutants of the checks for disk corruption."""

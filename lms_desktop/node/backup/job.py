@@ -14,7 +14,7 @@ import json
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -42,7 +42,9 @@ class BackupJobError(NodeError):
 class BackupJob:
     """A backup subprocess, started on construction. `done` and `total` are its progress in bytes."""
 
-    def __init__(self, subcommand: str, arguments: Sequence[str]) -> None:
+    def __init__(
+        self, subcommand: str, arguments: Sequence[str], variables: Mapping[str, str] | None = None
+    ) -> None:
         self.subcommand = subcommand
         self.done = self.total = 0
         self._last_output_at = time.monotonic()
@@ -50,7 +52,9 @@ class BackupJob:
         self._error: tuple[str, Text] | None = None
         self._cancelled = False
         command = subprocess_command("admin", subcommand, *arguments, "--lines")
-        self._process = start_subprocess(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._process = start_subprocess(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, variables=variables
+        )
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 

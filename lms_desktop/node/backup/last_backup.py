@@ -9,6 +9,7 @@ import json
 import logging
 import sqlite3
 from collections.abc import Callable, Collection
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
@@ -73,11 +74,13 @@ class LastBackupTracker:
         self._started_ms = now_ms()
         self._synced_ms = 0
         self._task: asyncio.Task[None] | None = None
+        self._writer = ThreadPoolExecutor(1, "last-backup")  # One thread keeps the writes in order.
         self.latest = load(data_dir)
         transport.on_request(CompareBackups, self._handle_request)
 
     async def close(self) -> None:
         await cancel_and_wait(self._task)
+        await asyncio.wrap_future(self._writer.submit(lambda: None))  # after any pending write
 
     def reload(self) -> None:
         """Pick up new local backups, and discard a record that is dated in the future."""
@@ -143,4 +146,4 @@ class LastBackupTracker:
     def _update_if_newer(self, last: BackupRecord) -> None:
         if self.latest < last and last.ms <= self._now_ms() + MAX_CLOCK_SKEW_MS:
             self.latest = last
-            save(self._data_dir, last)
+            self._writer.submit(save, self._data_dir, last)

@@ -30,6 +30,7 @@ class BackupPlan:
         elsewhere: Another machine makes the backups instead.
         since: When the folder was set.
         failed_ms: When the latest attempt failed, or 0; `error` is the reason.
+        is_drive_unknown: That attempt found another drive at the folder's path.
     """
 
     folder: str = ""
@@ -40,6 +41,7 @@ class BackupPlan:
     completed: CompletedBackup | None = None
     failed_ms: int = 0
     error: Text = ""
+    is_drive_unknown: bool = False
 
     def is_due(self, now_ms: int) -> bool:
         """Return whether the scheduled hour has passed since the last backup, even while powered off.
@@ -83,10 +85,10 @@ class BackupPlan:
         return self.keep if self.folder and Path(self.folder).resolve() == folder.resolve() else None
 
     def with_success(self, completed: CompletedBackup) -> "BackupPlan":
-        return replace(self, completed=completed, failed_ms=0, error="")
+        return replace(self, completed=completed, failed_ms=0, error="", is_drive_unknown=False)
 
-    def with_failure(self, now_ms: int, error: Text) -> "BackupPlan":
-        return replace(self, failed_ms=now_ms, error=error)
+    def with_failure(self, now_ms: int, error: Text, *, is_drive_unknown: bool = False) -> "BackupPlan":
+        return replace(self, failed_ms=now_ms, error=error, is_drive_unknown=is_drive_unknown)
 
 
 def load(data_dir: Path) -> BackupPlan:

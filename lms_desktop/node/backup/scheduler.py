@@ -1,12 +1,14 @@
-"""Runs backups nightly at the configured hour, and on an administrator's request."""
+"""Runs backups nightly at the configured hour, and when staff request one."""
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
 
+from lms_desktop.backup.errors import UnknownDriveError
+from lms_desktop.backup.relay import TOKEN_VARIABLE
 from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node.backup import plan as plans
 from lms_desktop.node.backup.job import BackupJob, BackupJobError
@@ -22,6 +24,7 @@ from lms_desktop.protocol.local import BackupInfo, BackupProgress, BackupState, 
 BACKUP = "backup"
 CHECK = "check"
 LIST = "list"
+RELAY = "relay"
 _log = logging.getLogger(__name__)
 
 
@@ -49,6 +52,7 @@ class BackupScheduler:
         self._job: BackupJob | None = None
         self._task: asyncio.Task[None] | None = None
         self._listing: tuple[str, asyncio.Task[tuple[BackupInfo, ...]]] | None = None
+        self._saving = asyncio.Lock()
         self.plan = plans.load(data_dir)
         self.check_result: Text = ""
         """A description of the last verification, or "" if there was none."""
@@ -56,6 +60,8 @@ class BackupScheduler:
         server.register(local.ListBackups, lambda _: self.list_backups())
         server.register(local.ConfigureBackup, self.configure)
         server.register(local.StartBackup, lambda _: self.start_backup())
+        server.register(local.BackUpToNewDrive, lambda _: self.start_backup(accept_new_drive=True))
+        server.register(local.RelayBackup, self.relay_backup)
         server.register(local.VerifyBackup, lambda request: self.start_verification(request.name))
         server.register(local.CancelBackup, lambda _: self.cancel())
 
@@ -84,7 +90,7 @@ class BackupScheduler:
             try:
                 self.start_backup()
             except NodeError as error:
-                self._record_failure(as_text(error))
+                self._task = asyncio.get_running_loop().create_task(self._record_failure(error))
         if self.plan.is_overdue(now):
             self._alarms.set(Alarm.BACKUP_OVERDUE, reason=self.plan.error)
         else:
@@ -99,7 +105,7 @@ class BackupScheduler:
             else BackupProgress(self._job.subcommand, self._job.done, self._job.total)
         )
 
-    def configure(self, request: local.ConfigureBackup) -> None:
+    async def configure(self, request: local.ConfigureBackup) -> None:
         """Change and save the backup settings.
 
         Raises:
@@ -130,9 +136,11 @@ class BackupScheduler:
             )
         since = self.plan.since if folder == self.plan.folder else self._now_ms()
         completed = self.plan.completed if folder == self.plan.folder else None
-        self._save_plan(BackupPlan(folder, hour, keep, request.elsewhere and not folder, since, completed))
+        await self._save_plan(
+            BackupPlan(folder, hour, keep, request.elsewhere and not folder, since, completed)
+        )
 
-    def start_backup(self) -> None:
+    def start_backup(self, *, accept_new_drive: bool = False) -> None:
         """Start a backup in the background.
 
         Raises:
@@ -144,7 +152,29 @@ class BackupScheduler:
                 translatable("No backup folder is set"),
                 hint=translatable("Choose a folder or network share first."),
             )
-        self._start(BACKUP, plan.folder, "--data", str(self._data_dir), "--keep", str(plan.keep))
+        options = ["--data", str(self._data_dir), "--keep", str(plan.keep)]
+        if accept_new_drive:
+            options.append("--new-drive")
+        self._start(BACKUP, plan.folder, *options)
+
+    async def relay_backup(self, request: local.RelayBackup) -> None:
+        """Send a backup to an app. It counts as the school's latest, but not as this machine's nightly one.
+
+        Raises:
+            NodeError: Another job is running, this machine's data is stale, or the backup failed.
+        """
+        if self._is_excluded():
+            raise NodeError(
+                translatable("This computer no longer receives the school's changes"),
+                hint=translatable("Make the backup on a storage computer."),
+            )
+        arguments = [str(request.port), "--data", str(self._data_dir)]
+        job = self._create_job(RELAY, arguments, {TOKEN_VARIABLE: request.token.hex()})
+        try:
+            await job.run()
+        finally:
+            self._job = None
+        self._last.reload()
 
     def start_verification(self, name: str) -> None:
         """Start verifying the backup whose index file has this name. Raises like `start_backup`."""
@@ -180,18 +210,24 @@ class BackupScheduler:
         return msgspec.convert(result, tuple[BackupInfo, ...])
 
     def _start(self, subcommand: str, *arguments: str) -> None:
+        job = self._create_job(subcommand, arguments, {})
+        self._task = asyncio.get_running_loop().create_task(self._await_job(job))
+
+    def _create_job(
+        self, subcommand: str, arguments: Sequence[str], variables: Mapping[str, str]
+    ) -> BackupJob:
         if self._job is not None:
             raise NodeError(
                 translatable("A backup is already in progress"),
                 hint=translatable("Wait for it to finish, or cancel it."),
             )
         try:
-            self._job = BackupJob(subcommand, arguments)
+            self._job = BackupJob(subcommand, arguments, variables)
         except OSError as error:
             raise NodeError(
                 translatable("Could not start the backup ({reason})", reason=error.strerror)
             ) from error
-        self._task = asyncio.get_running_loop().create_task(self._await_job(self._job))
+        return self._job
 
     async def _await_job(self, job: BackupJob) -> None:
         try:
@@ -205,33 +241,37 @@ class BackupScheduler:
                     "backup completed: %d entries, %d files, %d new bytes",
                     *(contents.entries, contents.files, completed.new_bytes),
                 )
-                self._try_save_plan(self.plan.with_success(completed))
+                await self._try_save_plan(self.plan.with_success(completed))
                 self._last.reload()
         except BackupJobError as error:
             if job.subcommand == CHECK:
                 self.check_result = as_text(error)
             elif error.code != "backup_cancelled":
                 _log.warning("the backup failed: %s", error.code)
-                self._record_failure(as_text(error))
+                await self._record_failure(error)
         except msgspec.ValidationError:
             _log.exception("the backup subprocess returned an invalid result")
         finally:
             self._job = None
 
-    def _record_failure(self, message: Text) -> None:
-        self._try_save_plan(self.plan.with_failure(self._now_ms(), message))
+    async def _record_failure(self, error: NodeError) -> None:
+        is_drive_unknown = error.code == UnknownDriveError.code
+        await self._try_save_plan(
+            self.plan.with_failure(self._now_ms(), as_text(error), is_drive_unknown=is_drive_unknown)
+        )
 
-    def _try_save_plan(self, plan: BackupPlan) -> None:
+    async def _try_save_plan(self, plan: BackupPlan) -> None:
         """Update the plan in memory even if it cannot be saved."""
         try:
-            self._save_plan(plan)
+            await self._save_plan(plan)
         except NodeError as error:
             _log.warning("%s", error)
 
-    def _save_plan(self, plan: BackupPlan) -> None:
+    async def _save_plan(self, plan: BackupPlan) -> None:
         self.plan = plan
         try:
-            plans.save(self._data_dir, plan)
+            async with self._saving:
+                await asyncio.to_thread(plans.save, self._data_dir, plan)
         except OSError as error:
             raise NodeError(
                 translatable("Could not save the settings ({reason})", reason=error.strerror),
@@ -251,4 +291,5 @@ class BackupScheduler:
             self.check_result,
             self._last.summary(),
             not plan.elsewhere and not plan.is_first_pending and self._last.is_overdue(),
+            plan.is_drive_unknown,
         )

@@ -1,7 +1,8 @@
 """Large chunks, stored as one file each, and the index that saves listing them at start-up.
 
 File names are hex digits of hashes, so no name from a user or peer ever becomes a path. Writes are atomic
-(temporary file, fsync, rename, directory fsync).
+(temporary file, fsync, rename, directory fsync). The 256 folders are created together, so that a chunk costs
+only those two fsyncs. Releases up to 0.2.0 used a second level of folders, and their files stay there.
 
 The index is used only to account for space, never to decide that a chunk is present. It is therefore not
 fsynced, and losing it or failing to write it costs only a scan of the folders.
@@ -30,9 +31,15 @@ _log = logging.getLogger(__name__)
 
 
 def chunk_path(folder: Path, digest: bytes) -> Path:
-    """Return the path of a large chunk in the store at `folder`."""
+    """Return the path that a large chunk has, or would get, in the store at `folder`. Raises `OSError`."""
+    path, old_path = _possible_paths(folder, digest)
+    return old_path if old_path.exists() else path
+
+
+def _possible_paths(folder: Path, digest: bytes) -> tuple[Path, Path]:
     digits = digest.hex()
-    return folder.joinpath("chunks", digits[:2], digits[2:4], digits)
+    parent = folder.joinpath("chunks", digits[:2])
+    return parent / digits, parent.joinpath(digits[2:4], digits)
 
 
 class ChunkFiles:
@@ -48,6 +55,8 @@ class ChunkFiles:
         self._temp_folder = folder / "tmp"
         self._lock = threading.Lock()
         """Guards the index, and is held while a file is moved into or out of its final path."""
+        self._folders_lock = threading.Lock()
+        self._has_folders = False
         self.used_bytes = 0
         self.unreadable_folders: list[str] = []
         filesystem.remove_folder(self._temp_folder, ignore_errors=True)
@@ -93,17 +102,38 @@ class ChunkFiles:
             with temporary.open("xb") as file:
                 file.write(data)
                 filesystem.fsync(file)
+            self._create_chunk_folders()
             _create_folder(path.parent)
             with self._lock:
+                is_new = not path.exists()
                 filesystem.replace(temporary, path)
                 self._record(digest, len(data))
         except OSError:
             filesystem.remove(temporary, missing_ok=True)
             raise
-        filesystem.fsync_directory(path.parent)
+        try:
+            filesystem.fsync_directory(path.parent)
+        except OSError:
+            if is_new:  # A retry would otherwise find the file, and report it as durable.
+                with self._lock:
+                    filesystem.remove(path)
+                    self._record(digest, 0)
+            raise
         with suppress(OSError):
             os.utime(path, (now, now))
-            filesystem.remove(path.with_suffix(_QUARANTINE_SUFFIX))
+            for location in _possible_paths(self._folder, digest):
+                filesystem.remove(location.with_suffix(_QUARANTINE_SUFFIX), missing_ok=True)
+
+    def _create_chunk_folders(self) -> None:
+        with self._folders_lock:
+            if not self._has_folders:
+                parent = self._folder / "chunks"
+                _create_folder(parent)
+                for number in range(256):
+                    with suppress(OSError):  # One bad folder must not stop writes to the others.
+                        (parent / f"{number:02x}").mkdir()
+                filesystem.fsync_directory(parent)
+                self._has_folders = True
 
     def quarantine(self, digest: bytes) -> None:
         """Set a corrupt chunk file aside. Do nothing if a good copy has replaced it in the meantime."""
@@ -137,9 +167,9 @@ class ChunkFiles:
                 self._record(digest, sum(_file_size(path) or 0 for path in self._copies(digest)))
         return files
 
-    def _copies(self, digest: bytes) -> tuple[Path, Path]:
-        path = chunk_path(self._folder, digest)
-        return path, path.with_suffix(_QUARANTINE_SUFFIX)
+    def _copies(self, digest: bytes) -> list[Path]:
+        paths = _possible_paths(self._folder, digest)
+        return [*paths, *(path.with_suffix(_QUARANTINE_SUFFIX) for path in paths)]
 
     def _walk(self) -> Iterator[StoredObject]:
         errors: list[OSError] = []

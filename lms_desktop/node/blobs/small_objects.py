@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
 from lms_desktop.node.errors import corruption_error
-from lms_desktop.node.storage.database import is_corruption
+from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
 from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 
@@ -165,6 +165,7 @@ def _prepare(db: sqlite3.Connection, path: Path) -> int:
             "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
             "PRAGMA wal_autocheckpoint=250"
         )
+        checkpoint_wal(db)
         migrate(db, path, MIGRATIONS)
         db.commit()
         db.execute("SELECT digest, stored_at, data FROM objects LIMIT 0")

@@ -95,6 +95,8 @@ class BlobStore:
         self._quota = quota_bytes
         self._reserve = reserve_bytes
         self._now = now
+        self._put_locks = [threading.Lock() for _ in range(256)]
+        """Indexed by a hash's first byte. A second writer must not find a chunk before it is durable."""
         self._lock = threading.Lock()
         self._writing_bytes = 0
         self._unreadable: set[bytes] = set()
@@ -319,7 +321,7 @@ class BlobStore:
         else:
             tier = self._files
             share = ESSENTIAL_RESERVE_SHARE if essential else 1
-        with self._reporting_errors(size):
+        with self._put_locks[digest[0]], self._reporting_errors(size):
             if not tier.touch(digest, data, now):
                 with self._allocating(size, int(self._reserve * share)):
                     tier.write(digest, data, now)

@@ -1,18 +1,24 @@
 """The Raft host, which connects the pure core to the clock, storage and network.
 
-Everything runs on the node's event loop. Messages and proposals are queued, and each iteration steps the core
-with the whole batch. Work is ordered so that a batch costs one fsync:
+Everything but the fsync runs on the node's event loop. Messages and proposals are queued, and each iteration
+steps the core with the whole batch. Work is ordered so that a batch costs one fsync:
 
 1. Start verifying the new entries' signatures on a background thread, since that takes longest.
 2. Send the messages that do not depend on the fsync.
-3. Write the entries and hard state, and commit the transaction (the fsync).
-4. Send the messages that were waiting for it.
-5. Apply committed entries in the next transaction, which stays open, and report their outcomes.
+3. Write the entries and hard state.
+4. Apply the entries that are committed and durable on this disk, and report their outcomes. An idle follower
+   that receives entries postpones this until it has acknowledged them.
+5. Commit the transaction, and start its fsync on a thread (`log_writer`).
+6. When the fsync has finished, tell the core, which releases the messages that were waiting for it.
+
+Only steps 1 and 2 run during an fsync. Heartbeats and replication therefore continue while the disk stalls,
+and so do queries, because everything that was applied is in a committed transaction.
 
 Applied state and the applied index become durable with the next batch, or on a timer when the node is idle.
 This is safe because committed entries are already durable on a quorum.
 
-While the disk is full, the host behaves as if it were offline and retries once a second.
+While the disk is full, the host behaves as if it were offline and retries once a second. If an fsync
+fails, the node stops.
 """
 
 import asyncio
@@ -31,6 +37,7 @@ from lms_desktop.node.consensus.apply_queue import (
 )
 from lms_desktop.node.consensus.health import NodeHealth, format_machine_ids
 from lms_desktop.node.consensus.leadership import LeaderTracker
+from lms_desktop.node.consensus.log_writer import LogWriter
 from lms_desktop.node.consensus.validation import (
     ClockMonitor,
     can_skip_validation,
@@ -74,7 +81,6 @@ from lms_desktop.protocol.consensus import (
     Configuration,
     Entry,
     EntryType,
-    HardState,
     InstallSegments,
     Message,
     Position,
@@ -86,6 +92,8 @@ from lms_desktop.protocol.consensus import (
 
 TIMER_SLACK_MS = 50
 """How early the timer may fire. An early step is cheaper than rescheduling on every message."""
+BATCH_DELAY_S = 0.02
+"""How long events wait for a sync in flight to finish, so that they share one step and fewer messages."""
 RETRY_DELAY_S = 1.0
 STEP_DOWN_TIMEOUT_S = 2.0
 MAX_PENDING_PROPOSALS = 4096
@@ -119,7 +127,7 @@ class RaftHost:
         self.timeouts = transport.timeouts
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
-        self._hard_state = storage.hard_state()
+        self._writer = LogWriter(storage, ledger.payload_hash, lambda: self.run_guarded(self._on_synced))
         self.raft = Raft(
             server,
             storage.load_raft_state(self.configuration_of),
@@ -129,7 +137,7 @@ class RaftHost:
             clock.monotonic_ms(),
             settings,
         )
-        self._role: tuple[RaftRole, int | None, int] = (RaftRole.FOLLOWER, None, self._hard_state.term)
+        self._role: tuple[RaftRole, int | None, int] = (RaftRole.FOLLOWER, None, self.raft.term)
         self._events: list[Event] = []
         self._proposals: list[tuple[bytes, ProposalCallback]] = []
         self._pending = PendingProposals()
@@ -137,6 +145,7 @@ class RaftHost:
         self._apply_queue = ApplyQueue(self._read_entries, ledger.prepare)
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ms = 0
+        self._batch_timer: asyncio.TimerHandle | None = None
         self._flush_timer: asyncio.TimerHandle | None = None
         self._flush_at: float | None = None
         """The deadline for committing applied state.
@@ -145,7 +154,7 @@ class RaftHost:
         """
         self._apply_retry_timer: asyncio.TimerHandle | None = None
         self._committed = asyncio.Event()
-        self._unwritten: Update | None = None
+        self._is_disk_full = False
         self._on_applied = Listeners()
         self._on_role_change = Listeners()
         self._on_segments_needed = Listeners()
@@ -174,16 +183,12 @@ class RaftHost:
             await asyncio.wait_for(stepped_down.wait(), timeout_s)
 
     def close(self) -> None:
-        """Stop processing, commit the open transaction and fail all pending proposals."""
+        """Stop processing and fail all pending proposals. Closing the storage commits what was applied."""
         self._closed = True
-        for timer in (self._timer, self._flush_timer, self._apply_retry_timer):
+        for timer in (self._timer, self._batch_timer, self._flush_timer, self._apply_retry_timer):
             if timer is not None:
                 timer.cancel()
-        if self._unwritten is None:
-            try:
-                self.storage.commit()
-            except DiskFullError as error:
-                _log.warning("%s", error)  # Entries applied since the last fsync are reapplied on restart.
+        self._writer.release_waiters()
         self._pending.fail_all("this node is stopping")
 
     # --- Public API ---
@@ -218,7 +223,7 @@ class RaftHost:
     @property
     def is_disk_full(self) -> bool:
         """Whether the host is paused until disk space becomes available."""
-        return self._unwritten is not None
+        return self._is_disk_full
 
     def entry(self, index: int) -> Entry | None:
         """Return the local log entry at `index`, which may be uncommitted, or None if there is none."""
@@ -235,7 +240,7 @@ class RaftHost:
 
     def voter_match_indexes(self) -> tuple[tuple[int, int], ...]:
         """Return (machine ID, highest durable index) for each voter whose progress is known."""
-        return self.leadership.voter_match_indexes(self._hard_state.matches)
+        return self.leadership.voter_match_indexes(self._writer.hard_state.matches)
 
     def on_applied(self, listener: Callable[[Sequence[Entry], Sequence[object]], None]) -> None:
         """Register a listener for each applied batch of (entries, outcomes).
@@ -264,7 +269,7 @@ class RaftHost:
             on_done: Called once, with `ProposalApplied` after the entry is applied locally or with
                 `ProposalDropped`. It may be called before this method returns.
         """
-        if self._unwritten is not None:
+        if self._is_disk_full:
             on_done(ProposalDropped(str(disk_full_error(self.storage.path)), None))
         elif len(self._proposals) + len(self._pending) >= MAX_PENDING_PROPOSALS:
             on_done(ProposalDropped("too many uncommitted entries", self.leader))
@@ -295,16 +300,38 @@ class RaftHost:
     async def commit_for_reader(self) -> None:
         """Wait until other SQLite connections can see all the entries that have been applied so far.
 
-        While more entries are in flight, it first waits for the next batch's fsync instead of adding one.
+        While more entries are in flight, it first waits for the next batch's commit instead of adding one.
+        It never waits for an fsync.
         """
+        if self._writer.is_syncing:
+            return  # Nothing has been applied since the last commit.
         changes = self.storage.db.total_changes
         is_busy = bool(self._proposals) or self.raft.log.last.index > self.applied
         if is_busy and self.storage.committed_changes < changes:
             self._committed.clear()
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._committed.wait(), self.timeouts.reader_commit_delay_s)
-        if self.storage.committed_changes < changes and not self.is_disk_full:
+        if self.storage.committed_changes < changes:
+            self.commit_applied()
+
+    def commit_applied(self) -> None:
+        """Make all applied entries visible to other SQLite connections now, unless the disk is full."""
+        if not self._writer.is_syncing and not self._is_disk_full:
             self.run_guarded(self._commit)
+
+    async def flush(self) -> None:
+        """Wait until the queued events are processed and all writes so far are durable.
+
+        It returns early if the disk is full or the host stops, so never acknowledge anything because of it.
+        """
+        if not self._closed and not self._is_disk_full:
+            self._schedule()
+            await self._writer.request_commit().wait()
+
+    async def purge_wal(self) -> None:
+        """Try to remove erased data from SQLite's write-ahead log. A reader can prevent that."""
+        if self.storage.wal_has_erased_data:
+            await self.flush()
 
     def resume_after_repair(self) -> None:
         """Resume applying entries after a corrupt segment has been repaired."""
@@ -325,7 +352,7 @@ class RaftHost:
     # --- Incoming messages ---
 
     def _receive(self, sender: Sender, message: Message) -> None:
-        if self._unwritten is not None:
+        if self._is_disk_full:
             return
         machine = sender.machine
         utc_ms = self.clock.utc_ms()
@@ -347,7 +374,7 @@ class RaftHost:
             self.step(Receive(server, boot, message))
 
     def _on_message_progress(self, machine: int, is_incoming: bool) -> None:
-        if self._unwritten is None:
+        if not self._is_disk_full:
             if is_incoming and machine == self.raft.leader:
                 self.leadership.record_leader_contact()
             self.step(MessageProgress(machine, is_incoming))
@@ -359,7 +386,7 @@ class RaftHost:
         """
         if self._events:
             self.run_guarded(self._process_events)
-            if self._closed or self._unwritten is not None:
+            if self._closed or self._is_disk_full:
                 return
         now = utc_ms if self.health.clock.is_in_sync else None
         is_apply_blocked = self.ledger.blocked_index is not None
@@ -379,9 +406,13 @@ class RaftHost:
         self._schedule()
 
     def _schedule(self) -> None:
-        if not self._is_scheduled and not self._closed:
+        if self._is_scheduled or self._closed:
+            return
+        if not self._writer.is_syncing:
             self._is_scheduled = True
             self._loop.call_soon(self.run_guarded, self._process_events)
+        elif self._batch_timer is None:
+            self._batch_timer = self._loop.call_later(BATCH_DELAY_S, self.run_guarded, self._process_events)
 
     def run_guarded(self, action: Callable[[], object]) -> None:
         """Run `action`, pausing the host if the disk is full and stopping it on any other exception."""
@@ -393,6 +424,7 @@ class RaftHost:
             self._pause_for_full_disk(error)
         except Exception as error:
             self._closed = True
+            self._writer.release_waiters()
             _log.exception("fatal error; stopping the node")
             self._on_failure(error)
 
@@ -400,9 +432,12 @@ class RaftHost:
         """Return UTC ms for new entries, or 0 to freeze cluster time while the local clock is skewed."""
         return self.clock.utc_ms() if self.health.clock.is_in_sync else 0
 
-    def _process_events(self) -> None:
+    def _process_events(self, *, is_after_sync: bool = False) -> None:
         self._is_scheduled = False
-        if self._unwritten is not None:
+        if self._batch_timer is not None:
+            self._batch_timer.cancel()
+            self._batch_timer = None
+        if self._is_disk_full:
             return
         events = [*self._events, *self.health.poll_events(self.raft, self.voters)]
         self._events = []
@@ -412,37 +447,28 @@ class RaftHost:
             timestamp = self._timestamp()
             events.append(Propose([(EntryType.COMMAND, timestamp, payload) for payload, _ in proposals]))
             self._pending.add_request([on_done for _, on_done in proposals])
-        while True:
-            update = self.raft.step(events, self.clock.monotonic_ms())
-            persisted = self._handle_update(update)
-            if persisted is None:
-                break
-            events = [persisted]
-        self._apply()
+        update = self.raft.step(events, self.clock.monotonic_ms())
+        self._handle_update(update)
+        # The leader is waiting for a follower's fsync, so the follower applies entries after it.
+        is_sync_urgent = bool(update.entries) and not self.is_leader and not is_after_sync
+        if not self._writer.is_syncing and not is_sync_urgent:
+            self._writer.write()
+            self._apply()
+        if self._writer.needs_commit:
+            self.commit_applied()
         self._set_timer(update.next_deadline)
 
-    def _handle_update(self, update: Update) -> Persisted | None:
-        """Send an update's messages and persist its state. Return the event to report, if any."""
+    def _handle_update(self, update: Update) -> None:
+        """Send an update's messages and queue its writes."""
         if update.entries:
             self._apply_queue.on_appended(update.entries, self.ledger.applied)
         for machine, message in update.messages:
             self.transport.send(machine, message)
         self._dispatch_update(update)
-        persisted = None
-        if update.seq:
-            self._unwritten = update
-            self._write(update, update.hard_state)
-            self._commit()
-            self._unwritten = None
-            persisted = Persisted(update.seq)
-        elif update.hard_state is not None:
-            self.storage.defer_hard_state(update.hard_state)
-        return persisted
+        self._writer.add(update)
 
     def _dispatch_update(self, update: Update) -> None:
         """Deliver an update's results, and notify listeners and alarms of its changes."""
-        if update.hard_state is not None:
-            self._hard_state = update.hard_state
         for result in update.results:
             self._pending.on_result(result)
         if update.truncate_from is not None:
@@ -475,9 +501,9 @@ class RaftHost:
         self._on_role_change.notify()
 
     def _apply(self) -> None:
-        """Apply one batch of committed entries and report the outcomes."""
+        """Apply one batch of the entries that are committed and locally durable, and report the outcomes."""
         applied = self.ledger.applied
-        commit = self.raft.commit_index
+        commit = min(self.raft.commit_index, self.raft.log.stable_index)
         if applied >= commit or not self.health.can_apply:
             return
         started_at = self._loop.time()
@@ -521,15 +547,17 @@ class RaftHost:
 
     # --- Persistence and timers ---
 
-    def _write(self, update: Update, hard_state: HardState | None) -> None:
-        if update.install is not None:
-            self.storage.install(update.install)
-        self.storage.write(hard_state, update.truncate_from, update.entries, self.ledger.payload_hash)
-
     def _commit(self) -> None:
         self._flush_at = None
-        self.storage.commit()
+        self._writer.commit()
         self._committed.set()
+
+    def _on_synced(self) -> None:
+        seq = self._writer.finish_sync()
+        if seq:
+            self._events.append(Persisted(seq))
+        self._writer.restart_wal_if_due()
+        self._process_events(is_after_sync=True)
 
     def _flush_applied(self) -> None:
         """Commit applied state that no later batch has made durable."""
@@ -537,16 +565,16 @@ class RaftHost:
         self._flush_timer = None
         if fired_timer is not None and self._flush_at is not None and self._flush_at > fired_timer.when():
             self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
-        elif self._flush_at is not None and self._unwritten is None:
-            self._commit()
+        elif self._flush_at is not None:
+            self.commit_applied()
 
     def _pause_for_full_disk(self, error: DiskFullError) -> None:
         """Drop queued work after a full disk rolled back the transaction, and schedule a retry."""
-        if self._unwritten is None:
-            self._unwritten = Update(hard_state=self._hard_state)
+        self._is_disk_full = True
+        self._writer.on_rollback()
         self.ledger.reload()
         self.alarms.set(Alarm.DISK_FULL)
-        self._events.clear()
+        self._events = [event for event in self._events if isinstance(event, Persisted)]
         self._pending.fail_requests(str(error))
         for _, on_done in self._proposals:
             on_done(ProposalDropped(str(error), None))
@@ -554,16 +582,15 @@ class RaftHost:
         self._loop.call_later(RETRY_DELAY_S, self.run_guarded, self._try_resume)
 
     def _try_resume(self) -> None:
-        update = self._unwritten
-        if update is None:
+        if not self._is_disk_full:
             return
-        self._write(update, self._hard_state)
-        self.storage.commit()
-        self._unwritten = None
+        if self._writer.is_syncing:
+            self._loop.call_later(RETRY_DELAY_S, self.run_guarded, self._try_resume)
+            return
+        self._commit()
+        self._is_disk_full = False
         self.alarms.clear(Alarm.DISK_FULL)
         _log.info("disk space is available again")
-        if update.seq:
-            self._events.append(Persisted(update.seq))
         self._schedule()
 
     def _set_timer(self, deadline_ms: int) -> None:

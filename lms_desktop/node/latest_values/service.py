@@ -2,10 +2,11 @@
 
 import asyncio
 import contextlib
+import functools
 import logging
 import sqlite3
 from collections.abc import Awaitable, Callable, Collection, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
@@ -35,6 +36,7 @@ from lms_desktop.protocol.latest_values import (
     ValueAck,
     ValueTimes,
 )
+from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import active_signing_key, list_signing_keys_of
 from lms_desktop.school.rules import active_rules_version
@@ -46,6 +48,7 @@ READ_TIMEOUT_S: Final = 2.0
 BLOB_WAIT_S: Final = 1.0
 SWEEP_INTERVAL_S: Final = 600.0
 MAX_REPAIR_DOWNLOADS: Final = 4
+MAX_CACHED_AUTHORS: Final = 4096
 SPARE_COPY_RETENTION_MS: Final = 14 * DAY
 """How long a fallback replica keeps its spare copy of work that all the primary replicas have."""
 _QUOTA: Final = ValueQuota()
@@ -58,6 +61,22 @@ _REFUSALS: Final = {
     PutStatus.ERASED: N_("This was erased by an administrator."),
 }
 _log = logging.getLogger(__name__)
+
+
+class _Author(NamedTuple):
+    """What the ledger says about the author of a value.
+
+    Attributes:
+        key: The current signing key, or None if the person is unknown or cannot sign in.
+        former_keys: The keys that are replaced, revoked or deactivated. The list is empty under rules version
+            1, which refuses values that are signed with such keys. Under version 2, it is empty for a
+            deactivated person.
+        erasure: The latest erasure of the person's data.
+    """
+
+    key: bytes | None
+    former_keys: Sequence[bytes]
+    erasure: LastErasureRow
 
 
 class LatestValueService:
@@ -87,6 +106,8 @@ class LatestValueService:
         self._repair_downloads = asyncio.Semaphore(MAX_REPAIR_DOWNLOADS)
         self._downloads: dict[int, tuple[tuple[bytes, ...], asyncio.Task[bool]]] = {}
         self._offered: set[bytes] = set()  # the signatures of spare copies that the last sweep replicated
+        self._cached_author = functools.lru_cache(MAX_CACHED_AUTHORS)(self._load_author)
+        self._cached_at_index = host.ledger.applied
         self._purged = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         transport = host.transport
@@ -151,6 +172,8 @@ class LatestValueService:
     async def _put(self, request: PutValue) -> ValueAck:
         value = LatestValue.parse(request.value)
         status = await self._accept(value, self._host.machine)
+        if status is PutStatus.FULL and self._store.disk_failure is not None:
+            raise self._store.disk_failure
         if status is not PutStatus.STORED:
             raise _refusal(status)
         replication = self._replicator.add(value)
@@ -167,11 +190,17 @@ class LatestValueService:
             await asyncio.gather(*(self._accept(value, sender.machine, age) for value, age in values))
         )
 
-    async def _accept(self, value: LatestValue, source: int, age_ms: int = 0) -> PutStatus:
+    def _accept(self, value: LatestValue, source: int, age_ms: int = 0) -> Awaitable[PutStatus]:
+        """Check and store a value. An ordinary autosave goes straight to the store, which saves a task."""
         times = ValueTimes(age_ms, 0).before(self._host.clock.utc_ms())
-        db = self._host.ledger.db
+        author = self._author(value.author)
+        if author.key is None or author.former_keys or value.blobs or self._is_obsolete(value, times):
+            return self._examine_and_store(value, source, times)
+        return self._store.put(value, author.key, times=times, is_local=source == self._host.machine)
+
+    async def _examine_and_store(self, value: LatestValue, source: int, times: ValueTimes) -> PutStatus:
         is_local = source == self._host.machine
-        public_key = active_signing_key(db, value.author)
+        public_key = self._author(value.author).key
         if self._is_obsolete(value, times):
             return PutStatus.ERASED
         if await self._is_signed_by_former_key(value):
@@ -216,7 +245,7 @@ class LatestValueService:
             status = await self._quarantine(value, times, source, self._download_for_repair)
             return status in (PutStatus.STORED, PutStatus.SUPERSEDED)
         else:
-            keys = list(filter(None, [active_signing_key(ledger.db, value.author)]))
+            keys = list(filter(None, [self._author(value.author).key]))
             times = ValueTimes(times.written, self._host.clock.utc_ms())
         if value.blobs:
             is_signed = await asyncio.to_thread(any, (value.verify(self._cluster_id, key) for key in keys))
@@ -228,25 +257,28 @@ class LatestValueService:
         return status in (PutStatus.STORED, PutStatus.SUPERSEDED)
 
     def _is_obsolete(self, value: LatestValue, times: ValueTimes) -> bool:
-        db = self._host.ledger.db
-        info = ValueInfo.of(value, times)
-        return is_erased(db, info) or has_expired(db, info, self._host.retention)
+        if self._author(value.author).erasure.covers(value.log_time, value.erasure_stamp):
+            return True
+        return has_expired(self._host.ledger.db, ValueInfo.of(value, times), self._host.retention)
 
-    def _former_keys(self, author: int) -> list[bytes]:
-        """Return a person's signing keys that are replaced, revoked or deactivated.
+    def _author(self, person: int) -> _Author:
+        """Look up an author. The result is cached until the next entry is applied."""
+        if self._cached_at_index != self._host.ledger.applied:
+            self._cached_at_index = self._host.ledger.applied
+            self._cached_author.cache_clear()
+        return self._cached_author(person)
 
-        The list is empty under rules version 1, which refuses values that are signed with such keys. Under
-        version 2, it is empty for a deactivated person.
-        """
+    def _load_author(self, person: int) -> _Author:
         db = self._host.ledger.db
-        keys = [row.signing for row in list_signing_keys_of(db, (author,))]
-        current = active_signing_key(db, author)
-        if active_rules_version(db) < (2 if current else 3):
-            return []
-        return [key for key in keys if key != current]
+        key = active_signing_key(db, person)
+        former_keys = []
+        if active_rules_version(db) >= (2 if key else 3):
+            former_keys = [row.signing for row in list_signing_keys_of(db, (person,)) if row.signing != key]
+        (erasure,) = list_last_erasures(db, (person,))
+        return _Author(key, former_keys, erasure)
 
     async def _is_signed_by_former_key(self, value: LatestValue) -> bool:
-        keys = self._former_keys(value.author)
+        keys = self._author(value.author).former_keys
         signed = (value.verify(self._cluster_id, key) for key in keys)
         return bool(keys) and await asyncio.to_thread(any, signed)
 
@@ -270,7 +302,7 @@ class LatestValueService:
             return PutStatus.BAD_SIGNATURE
         if value.blobs and not await download(value, source):
             return PutStatus.MISSING_BLOBS
-        status = await self._store.put(copy, *self._former_keys(value.author), times=times)
+        status = await self._store.put(copy, *self._author(value.author).former_keys, times=times)
         if self._is_obsolete(value, times):  # erased during the download
             self._purged.set()
         return status

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import astuple, replace
 
-from lms_desktop.node.errors import corruption_error
+from lms_desktop.node.errors import DiskFailedError, corruption_error
 from lms_desktop.node.machine.runtime import cancel_and_wait
-from lms_desktop.node.storage.database import is_corruption, truncate_wal
+from lms_desktop.node.storage.database import checkpoint_wal, is_corruption, truncate_wal
 from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 from lms_desktop.protocol.latest_values import (
@@ -47,7 +47,14 @@ CREATE TABLE latest_values (
 """
 MIGRATIONS: Final = (_VERSION_1,)
 _KEY: Final = "(topic, subject, author, slot) = (?, ?, ?, ?)"
+_UPSERT: Final = """
+INSERT INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+SET (written_ms, received_ms, followed_ms, is_local, value) =
+    (excluded.written_ms, excluded.received_ms, excluded.followed_ms, excluded.is_local, excluded.value)
+"""
+"""Updates a row in place, which writes fewer pages than replacing it."""
 _SELECT: Final = "SELECT value, written_ms, received_ms, followed_ms FROM latest_values"
+_DISK_FAILURE_CODES: Final = (sqlite3.SQLITE_IOERR_FSYNC, sqlite3.SQLITE_IOERR_WRITE)
 _log = logging.getLogger(__name__)
 
 
@@ -115,6 +122,7 @@ def _store_path(folder: Path, cluster_id: bytes) -> Path:
 
 def _prepare(db: sqlite3.Connection, path: Path) -> None:
     db.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON")
+    checkpoint_wal(db)
     migrate(db, path, MIGRATIONS)
     db.commit()
 
@@ -155,11 +163,13 @@ class ValueStore:
     Attributes:
         run: A random ID that changes whenever the database is closed, and so may have lost values.
         is_damaged: The database was found corrupt, and only its readable values were kept.
+        disk_failure: Set if the latest write failed with an I/O error. Its status was then `PutStatus.FULL`.
     """
 
     def __init__(self, folder: Path, cluster_id: bytes, now_ms: Callable[[], int], quota: ValueQuota) -> None:
         self.run = secrets.randbits(62)
         self.is_damaged = False
+        self.disk_failure: DiskFailedError | None = None
         self._path = _store_path(folder, cluster_id)
         self._cluster_id = cluster_id
         self._now_ms = now_ms
@@ -266,8 +276,11 @@ class ValueStore:
             self._queue = []
             try:
                 statuses = await self._run(self._write, batch)
+                self.disk_failure = None
             except (sqlite3.Error, OSError) as error:
                 _log.error("could not store %d values: %s", len(batch), error)
+                has_failed = getattr(error, "sqlite_errorcode", 0) in _DISK_FAILURE_CODES
+                self.disk_failure = DiskFailedError(self._path.parent, error) if has_failed else None
                 statuses = [PutStatus.FULL] * len(batch)
             for put, status in zip(batch, statuses, strict=True):
                 if not put.result.done():
@@ -363,10 +376,7 @@ class ValueStore:
         added_bytes = info.size - (current.size if current else 0)
         if self._exceeds_quota(added_bytes, authors_values):
             return PutStatus.FULL
-        db.execute(
-            "INSERT OR REPLACE INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (*value.key, *astuple(put.times), put.is_local, value.raw),
-        )
+        db.execute(_UPSERT, (*value.key, *astuple(put.times), put.is_local, value.raw))
         self._index(info)
         if info.attempt and not put.is_witnessed:
             self._mark_followed(db, info, authors_values)

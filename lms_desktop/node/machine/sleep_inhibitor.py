@@ -90,5 +90,7 @@ class SleepInhibitor:
 def _inhibitor_command() -> list[str]:
     if sys.platform == "darwin":
         return ["caffeinate", "-i", "-w", str(os.getpid())]
-    options = ["--what=sleep:idle", "--mode=block", "--who=LMS Desktop", f"--why={INHIBIT_REASON}"]
-    return ["systemd-inhibit", *options, "cat"]
+    # One command runs the other, because for a combined "sleep:idle" lock logind 252 asks polkit for the
+    # permission to handle the lid switch, which the service does not have.
+    options = ["--mode=block", "--who=LMS Desktop", f"--why={INHIBIT_REASON}"]
+    return ["systemd-inhibit", "--what=sleep", *options, "systemd-inhibit", "--what=idle", *options, "cat"]

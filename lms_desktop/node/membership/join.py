@@ -33,6 +33,8 @@ from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from lms_desktop.wire import decode
 
 CONNECT_TIMEOUT_S = 3.0
+HANDSHAKE_TIMEOUT_S = 12.0
+"""The extra time for a seed that has accepted the TCP connection. CURVE needs four more round trips."""
 OUTCOME_TIMEOUT_S = 10.0
 RESUBMIT_INTERVAL_S = 1.0
 JOIN_RETRY_DELAY_S = 2.0
@@ -216,7 +218,7 @@ async def _join_through(
     ).frame()
     client = RpcClient(context, credentials.curve, seed.curve_public, f"tcp://{seed.host}:{seed.files_port}")
     try:
-        sponsor = await client.request(header, GetSponsor(), CONNECT_TIMEOUT_S)
+        sponsor = await _request_sponsor(client, header)
         facts = MachineRegistration.from_machine(identity.describe(name, *address))
         command = MachineJoin(
             facts, identity.signing.sign(machines.join_message(cluster_id, sponsor, facts)), laptop
@@ -228,6 +230,16 @@ async def _join_through(
     finally:
         client.close()
     return ClusterInfo(cluster_id, admitted.epoch, admitted.machine, dict(admitted.others), admitted.epoch_id)
+
+
+async def _request_sponsor(client: RpcClient, header: bytes) -> int:
+    """Send the first request to a seed. Give up quickly if it is off, but wait if its link is only slow."""
+    try:
+        return await client.request(header, GetSponsor(), CONNECT_TIMEOUT_S)
+    except PeerError as error:
+        if not (error.is_unanswered and client.is_tcp_connected):
+            raise
+    return await client.request(header, GetSponsor(), HANDSHAKE_TIMEOUT_S)
 
 
 # --- Provisioning file ---

@@ -4,6 +4,7 @@ The allow list and peer addresses are rebuilt whenever those machines change. On
 publishes its own address if it has changed, and the leader proposes the next membership change.
 """
 
+import asyncio
 import logging
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,7 +21,7 @@ from lms_desktop.node.raft.replication import PeerStatus
 from lms_desktop.node.recovery.notices import notice_keys
 from lms_desktop.node.replication.gossip import Gossip, PeerReport
 from lms_desktop.node.transport.authenticator import AllowList
-from lms_desktop.node.transport.cluster_file import LocalMachine, save_cluster_info
+from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine, save_cluster_info
 from lms_desktop.node.transport.peer_transport import NOTICE_TOKEN_ID, Address
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.peers import Peer
@@ -74,7 +75,18 @@ class MembershipManager:
         self._allow_list: AllowList | None = None
         gossip.on_address_change(self._on_address_change)
         host.on_applied(lambda entries, outcomes: self._refresh_if_changed())
+        self._saving: asyncio.Task[None] | None = None
         self._refresh()
+
+    @property
+    def is_saving(self) -> bool:
+        """Whether a thread is writing `school.json`."""
+        return self._saving is not None and not self._saving.done()
+
+    async def close(self) -> None:
+        """Wait until `school.json` is written, because the next boot may replace it."""
+        if self._saving is not None:
+            await self._saving
 
     def tick(self) -> None:
         """Save the peer table, publish local changes and reconcile the voters. Call once a second."""
@@ -186,12 +198,15 @@ class MembershipManager:
     def _save_peers(self) -> None:
         """Write changed peer addresses to `school.json`. Runs once per tick to limit disk writes."""
         cluster = replace(self._cluster, peers=dict(self._transport.peers))
-        if cluster != self._cluster:
+        if cluster != self._cluster and not self.is_saving:
             self._cluster = cluster
-            try:
-                save_cluster_info(self._folder, cluster)
-            except OSError as error:
-                _log.warning("school.json could not be written: %s", error)
+            self._saving = asyncio.create_task(self._save(cluster))
+
+    async def _save(self, cluster: ClusterInfo) -> None:
+        try:
+            await asyncio.to_thread(save_cluster_info, self._folder, cluster)
+        except OSError as error:
+            _log.warning("school.json could not be written: %s", error)
 
     # --- Publishing local changes ---
 

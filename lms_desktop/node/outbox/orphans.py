@@ -31,7 +31,6 @@ from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, OrphanDetails
 from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import AuditRow, Purge
-from lms_desktop.school.cohorts.cohorts import students_enrolled_by
 from lms_desktop.school.courses.assignments import (
     AssignmentArchive,
     AssignmentClose,
@@ -42,7 +41,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, get_person, list_signing_keys
-from lms_desktop.school.recovery.orphans import replacement_client_session
+from lms_desktop.school.recovery.orphans import replacement_client_session, students_enrolled_by
 from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
@@ -150,7 +149,7 @@ class OrphanTracker:
     async def _run(self) -> None:
         if self._ledger.epoch < self._me.cluster.epoch:
             await self._caught_up.wait()
-        self._host.run_guarded(self._host.storage.commit)  # the worker thread sees committed rows only
+        self._host.commit_applied()  # the worker thread sees committed rows only
         try:
             await self._add_all(await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster))
         finally:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.ledger.client_sessions import CommandKey
-from lms_desktop.node.storage.database import is_corruption
+from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
 from lms_desktop.node.storage.migrations import check_version, connect_read_only, migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.trust.envelope import Envelope
@@ -147,6 +147,7 @@ def connect(path: Path) -> sqlite3.Connection:
         db.execute("PRAGMA journal_mode=WAL")
         db.execute("PRAGMA synchronous=FULL")
         db.execute("PRAGMA secure_delete=ON")
+        checkpoint_wal(db)
         migrate(db, path, MIGRATIONS)
         if db.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
             raise corruption_error("quick_check found damage")

@@ -32,6 +32,10 @@ a full timeout before campaigning.
 6. If `configuration` is set, membership has changed. Connect to its servers, and step `Unreachable` when the
    transport loses one.
 
+**Slow disks.** Keep stepping while a write is pending. A follower then answers heartbeats without
+acknowledging any entry, and an election waits for the vote to become durable. Once a write has been pending
+for `stuck_write_ms`, a follower falls silent, and a leader steps down unless it is the only voter.
+
 **Compaction.** Committed, applied entries may be moved into segments. Make the segments durable, delete the
 rows and store the new base in one transaction, then step `Compacted`. The core itself reads only above the
 base; `Raft.entries` serves older entries through the `LogReader`.
@@ -71,7 +75,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from lms_desktop.node.raft.election import Election
-from lms_desktop.node.raft.replica import DeferredMessages, Replica
+from lms_desktop.node.raft.replica import DeferredMessages, DiskProgress, Replica
 from lms_desktop.node.raft.replication import Follower, Leader, PeerStatus
 from lms_desktop.node.raft.types import (
     Appended,
@@ -137,6 +141,7 @@ class Raft:
         self.log = replica.log
         self._deferred = DeferredMessages()
         state = stored.hard_state
+        self._disk = DiskProgress(state)
         self._election = Election(server, state, replica, self._deferred, random, settings, now)
         self._follower = Follower(server, replica, self._election, self._deferred)
         self._leader_state: Leader | None = None
@@ -213,6 +218,7 @@ class Raft:
         if now - self._now > self._settings.election_ms:
             self._on_stall(now)
         self._now = max(now, self._now)
+        self._extend_election_for_disk()
         for event in events:
             self._handle_event(event)
         if self._replica.configuration_changed:
@@ -267,6 +273,31 @@ class Raft:
         if self._leader_state is not None:
             self._leader_state.reset_contact_times(now)
 
+    def _extend_election_for_disk(self) -> None:
+        """Keep the election timer from expiring while this server's term or vote is being written.
+
+        Otherwise a slow disk would start one election after another. The timer is also extended by twice the
+        write's duration, because another voter's disk may be as slow, and busy with an earlier write.
+        """
+        waited_ms = self._disk.waited_ms(self._now)
+        durable = self._disk.durable
+        is_vote_durable = (durable.term, durable.vote) == (self.term, self._election.voted_for)
+        if waited_ms >= self._settings.slow_write_ms and not is_vote_durable:
+            extension_ms = min(2 * waited_ms, self._settings.stuck_write_ms)
+            self._election.reset_timer(self._now + extension_ms)
+
+    def _reply_during_slow_write(self, sender: int, message: AppendEntries | InstallSegments) -> None:
+        """Keep the leader's CheckQuorum satisfied while the real reply waits for the disk.
+
+        Like etcd's MsgHeartbeatResp, this reply acknowledges no entry. It reports only durable state.
+        """
+        settings = self._settings
+        durable = self._disk.durable
+        is_slow = settings.slow_write_ms <= self._disk.waited_ms(self._now) < settings.stuck_write_ms
+        if is_slow and sender == self.leader and message.term == self.term == durable.term:
+            reply = AppendReply(durable.term, message.round, True, 0, 0, durable.match)
+            self._update.messages.append((sender, reply))
+
     def _tick(self) -> None:
         now = self._now
         leader_state = self._leader_state
@@ -274,7 +305,8 @@ class Raft:
             if now >= self._election.deadline:
                 self._election.campaign(now, self._seq + 1, pre_vote=True)
             return
-        eligible = self._election.is_eligible
+        is_disk_stuck = self._disk.waited_ms(now) >= self._settings.stuck_write_ms
+        eligible = self._election.is_eligible and not (is_disk_stuck and len(self.voters) > 1)
         if not eligible and leader_state.transferee is None:
             leader_state.transfer_leadership(None, now)
         if now >= leader_state.transfer_deadline:
@@ -302,6 +334,8 @@ class Raft:
         if update.seq or replica.commit_changed or replica.matches.is_dirty:
             matches = replica.matches.as_records()
             update.hard_state = HardState(election.term, election.voted_for, commit, replica.match, matches)
+            if update.seq:
+                self._disk.on_submitted(update.seq, update.hard_state, self._now)
         election.must_sync = replica.must_sync = replica.commit_changed = replica.matches.is_dirty = False
         if election.regressed:
             update.regressed = election.regressed
@@ -349,6 +383,7 @@ class Raft:
         match message:
             case AppendEntries():
                 self._follower.on_append_entries(machine, message, self._now)
+                self._reply_during_slow_write(machine, message)
             case AppendReply():
                 self._on_append_reply(machine, message)
             case RequestVote():
@@ -358,6 +393,7 @@ class Raft:
                     self._become_leader()
             case InstallSegments():
                 self._follower.on_install_segments(machine, message, self._now)
+                self._reply_during_slow_write(machine, message)
             case TimeoutNow(term):
                 self._on_timeout_now(machine, term)
         if self._leader_state is not None and self._election.role is not RaftRole.LEADER:
@@ -444,6 +480,7 @@ class Raft:
         if seq > self._seq:
             raise RaftError(f"write {seq} was reported durable, but the last write requested is {self._seq}")
         self.log.on_persisted(seq)
+        self._disk.on_persisted(seq)
         self._update.messages += self._deferred.release(seq)
         if self._election.on_persisted(seq, self._now, self._seq + 1):
             self._become_leader()

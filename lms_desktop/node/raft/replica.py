@@ -5,6 +5,7 @@ The log grows through a leader's appends, installed segments, and committed entr
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from itertools import starmap
 from typing import Final
@@ -32,6 +33,7 @@ from lms_desktop.protocol.consensus import (
     AppendEntries,
     Configuration,
     Entry,
+    HardState,
     MatchIndex,
     Message,
     Position,
@@ -230,6 +232,25 @@ class Replica:
             for entry in result.entries:
                 if entry.type in CONFIG_ENTRY_TYPES:
                     self.add_configuration(entry.index, self._configuration_of(entry))
+
+
+class DiskProgress:
+    """Tracks which hard state is durable, and how long the disk has kept a write waiting."""
+
+    def __init__(self, stored: HardState) -> None:
+        self.durable = stored
+        self._pending: deque[tuple[int, int, HardState]] = deque()  # (seq, time of submission, state)
+
+    def on_submitted(self, seq: int, state: HardState, now: int) -> None:
+        self._pending.append((seq, now, state))
+
+    def on_persisted(self, seq: int) -> None:
+        while self._pending and self._pending[0][0] <= seq:
+            _, _, self.durable = self._pending.popleft()
+
+    def waited_ms(self, now: int) -> int:
+        """Return the age of the oldest pending write, or 0 if there is none."""
+        return now - self._pending[0][1] if self._pending else 0
 
 
 class DeferredMessages:

@@ -216,7 +216,7 @@ class ReplicationServer:
             return PulledEntries((), self._sign_announcement(conflict).raw)
         base = self._host.raft.log.base
         if after < base.index and not (request.from_snapshot and self._can_announce):
-            if self._can_announce:
+            if self._can_announce and base.index <= self._host.raft.log.stable_index:
                 return SegmentsAvailable(self._sign_announcement(base).raw, base.term, base.timestamp)
             return self._redirect(sender.machine)
         if not is_far_behind:
@@ -246,8 +246,11 @@ class ReplicationServer:
 
     def _find_conflict(self, index: int, head: bytes) -> Position | None:
         """Return the committed position at `index` if its hash differs from the learner's `head`."""
+        raft = self._host.raft
         with contextlib.suppress(SegmentCorruptError):  # The learner verifies what it downloads anyway.
-            entry = self._host.entry(index) if index <= self._host.raft.commit_index else None
+            entry = (
+                self._host.entry(index) if index <= min(raft.commit_index, raft.log.stable_index) else None
+            )
             if entry is not None and entry.head != head:
                 return entry.position
         return None
@@ -602,7 +605,7 @@ class ReplicationClient:
             raise ForgedEntriesError(f"invalid entries: {reason}")
         if not self._host.is_disk_full:
             self._host.step(CommittedEntries(entries, announcement.index, announcement.head))
-        await asyncio.sleep(0)  # Let the host process the event.
+        await self._host.flush()  # Pull no faster than the disk can write.
         if self._host.raft.commit_index < announcement.index:
             await asyncio.sleep(RETRY_DELAY_S)  # The disk is full, or a leader has made contact.
         elif is_verified:

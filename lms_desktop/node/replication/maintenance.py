@@ -120,7 +120,7 @@ class LogMaintenance:
         except OSError as error:
             self._host.alarms.set(Alarm.SEGMENT_WRITE_FAILED, reason=error.strerror or str(error))
             return
-        self._host.run_guarded(storage.purge_wal)
+        await self._host.purge_wal()
         self._host.alarms.clear(Alarm.SEGMENT_WRITE_FAILED)
 
     def _is_due(self) -> bool:
@@ -148,8 +148,10 @@ class LogMaintenance:
                         error = job_error
                 if self._storage.base != base:
                     base = self._storage.base
-                    self._host.run_guarded(self._storage.commit)
-                    self._host.step(Compacted(base))
+                    await self._host.flush()
+                    # A full disk may have undone the change.
+                    if base.index <= min(self._storage.base.index, self._host.raft.log.stable_index):
+                        self._host.step(Compacted(base))
         if step.raised is not None:
             raise step.raised
         return step.is_finished

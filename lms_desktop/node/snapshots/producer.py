@@ -188,7 +188,7 @@ class SnapshotProducer:
         if last.index >= self._interval > host.raft.commit_index - last.index and _takes_snapshots(
             ledger, host.machine
         ):
-            host.run_guarded(host.storage.commit)
+            host.commit_applied()
             if not host.is_disk_full:
                 try:
                     self._schedule(entries[-1])

@@ -77,7 +77,9 @@ segment's configurations in `raft_history`. `raft_erasures` has the tombstones t
 
 See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
-MIGRATIONS: Final = (_VERSION_1,)
+_VERSION_2: Final = ""
+"""Keeps older releases away from chunk files that they would not find (`blobs.chunk_files`)."""
+MIGRATIONS: Final = (_VERSION_1, _VERSION_2)
 _COLUMNS: Final = (
     "idx, term, type, timestamp, payload, head, hash FROM raft_log",
     "number, term, timestamp, checkpoints, hash FROM raft_segments",
@@ -122,8 +124,8 @@ def connect(path: Path) -> sqlite3.Connection:
 def _last_durable_frame(wal: Path) -> int:
     """Return the last frame of the last WAL transaction that must have been durable, or 0.
 
-    SQLite syncs each transaction before writing the next. On recovery it silently discards everything from
-    the first corrupt frame on, so this function scans all frame headers itself
+    `LogStorage` syncs each transaction before writing the next. On recovery SQLite silently discards
+    everything from the first corrupt frame on, so this function scans all frame headers itself
     (https://www.sqlite.org/fileformat2.html#walformat).
     """
     if not wal.exists():
@@ -292,6 +294,21 @@ def consume_corrupt_marker(path: Path) -> bool:
         return False
     filesystem.remove(marker)
     return path.exists()
+
+
+def checkpoint_wal(db: sqlite3.Connection) -> bool:
+    """Durably copy the write-ahead log into the database. Return False if a reader or a full disk stops it.
+
+    Call this after opening a database. If its last fsync failed or was interrupted, SQLite recovers that
+    transaction from the system's cache, and its rows would pass for durable ones.
+    """
+    try:
+        busy, frames, copied = db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
+            raise
+        return False
+    return not busy and copied == frames
 
 
 def truncate_wal(db: sqlite3.Connection) -> bool:

@@ -2,18 +2,23 @@
 
 There is one connection with one transaction that is always open. `commit` makes it durable with a single
 fsync and begins the next. State machine changes are committed together with their applied index.
+
+A running node uses `commit_in_background`, which leaves the fsync to a thread. At most one transaction is
+ever unsynced, because recovery relies on that to tell a power cut from corruption (`database.connect`).
 """
 
+import logging
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from concurrent.futures import Future
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
 from msgspec import structs
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.errors import DiskFullError, NodeError, corruption_error
+from lms_desktop.node.errors import DiskFailedError, DiskFullError, NodeError, corruption_error
 from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.raft.types import PersistedState
 from lms_desktop.node.storage import database
@@ -26,6 +31,7 @@ from lms_desktop.node.storage.segments import (
     SegmentStore,
     TieredLogReader,
 )
+from lms_desktop.node.storage.wal_syncer import CHECKPOINT_BYTES, WalSyncer
 from lms_desktop.protocol.consensus import (
     CONFIG_ENTRY_TYPES,
     LOG_START,
@@ -39,6 +45,7 @@ from lms_desktop.trust.envelope import payload_hash
 from lms_desktop.wire import InvalidDataError
 
 BULK_CACHE_KIB = 64 << 10
+_log = logging.getLogger(__name__)
 
 
 class LogStorage:
@@ -53,6 +60,7 @@ class LogStorage:
             Such a log has no segments.
         last_index: The index of the last entry. Invariant: base.index <= last_index.
         committed_changes: The value of `db.total_changes` at the last `commit`.
+        wal_has_erased_data: The write-ahead log may contain erased data, until `purge_wal` succeeds.
         quarantined_path: Where a corrupt database was moved on opening, if there was one.
     """
 
@@ -71,8 +79,9 @@ class LogStorage:
         self.segments = SegmentStore(db, files, size)
         self._reader = TieredLogReader(db, self.segments)
         self._deferred_state: HardState | None = None
+        self._syncer: WalSyncer | None = None
         self._compacting_segment: int | None = None
-        self._wal_has_erased_data = False
+        self.wal_has_erased_data = False
         self._staged: dict[int, tuple[SegmentIndex, IndexedConfigurations, Sequence[int]]] = {}
         self._reload_bounds()
 
@@ -114,10 +123,18 @@ class LogStorage:
         self.last_index = self._last_index()
 
     def close(self) -> None:
-        """Commit the open transaction and close the database."""
-        self._write_deferred_state()
-        self.db.execute("COMMIT")
-        self.db.close()
+        """Commit the open transaction if the disk allows it, and close the database.
+
+        Nothing in that transaction has been acknowledged, and its entries are applied again after a restart.
+        """
+        with closing(self.db):
+            try:
+                self.commit()
+            except (DiskFailedError, DiskFullError) as error:
+                _log.warning("%s", error)
+            finally:
+                if self._syncer is not None:
+                    self._syncer.close()
 
     # --- Incarnation ---
 
@@ -237,22 +254,73 @@ class LogStorage:
             self.write(self._deferred_state, None, ())
 
     def commit(self) -> None:
-        """Make the open transaction durable and begin the next.
+        """Make the open transaction durable and begin the next. This blocks until the disk has finished.
 
         Raises:
             DiskFullError: The disk is full, and the transaction was rolled back.
+            DiskFailedError: This or an earlier transaction could not be made durable.
         """
+        if self._syncer is None:
+            self._commit_transaction()
+        else:
+            self.commit_in_background().result()
+
+    def enable_background_sync(self) -> None:
+        """Commit, and leave all later fsyncs and checkpoints to a thread. Raises like `commit`."""
+        self.commit()
+        self._syncer = self._syncer or WalSyncer(self.path)
+        self._configure(
+            "synchronous=NORMAL",
+            "wal_autocheckpoint=0",
+            f"journal_size_limit={CHECKPOINT_BYTES}",
+            "cache_spill=OFF",  # It would write part of a transaction while the previous one is unsynced.
+        )
+
+    def commit_in_background(self) -> Future[bool]:
+        """Make the open transaction visible to other connections, start syncing it, and begin the next.
+
+        Requires `enable_background_sync`. It blocks if the previous sync is unfinished. Raises like `commit`.
+
+        Returns:
+            A future that completes when the transaction is durable, or fails with `DiskFailedError`. If its
+            result is True, the caller should call `restart_wal`.
+        """
+        assert self._syncer is not None
+        self._syncer.wait()
+        self._commit_transaction()
+        return self._syncer.start(force_checkpoint=self.wal_has_erased_data)
+
+    def restart_wal(self) -> None:
+        """After a checkpoint, make the next commit reuse the write-ahead log from its start.
+
+        SQLite syncs the log's new header within that commit, on the calling thread. Commit immediately, while
+        the disk is known to respond. If the open transaction has changes, this is left to a later checkpoint.
+        """
+        if self.db.total_changes != self.committed_changes:
+            return
+        self._configure()  # SQLite restarts the log only in a transaction that began after the checkpoint.
+        self.purge_wal()
+        (version,) = self.db.execute("PRAGMA user_version").fetchone()
+        self.db.execute(f"PRAGMA user_version={version}")  # Gives that commit a page to write.
+
+    def _commit_transaction(self) -> None:
         self._write_deferred_state()
         with self._rollback_if_disk_full():
             self.db.execute("COMMIT")
             self.db.execute("BEGIN IMMEDIATE")
         self.committed_changes = self.db.total_changes
+        # Installed segments stay staged until now, because a rollback makes the host install them again.
+        next_segment = self.base.index // self.segments.size
+        self._staged = {number: staged for number, staged in self._staged.items() if number >= next_segment}
 
     @contextmanager
     def _rollback_if_disk_full(self) -> Iterator[None]:
         try:
             yield
         except sqlite3.OperationalError as error:
+            if error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_IOERR:
+                self.rollback()
+                raise DiskFailedError(self.path.parent, error) from error
             if error.sqlite_errorcode & 0xFF != sqlite3.SQLITE_FULL:
                 raise
             self.rollback()
@@ -264,6 +332,7 @@ class LogStorage:
             self.db.execute("ROLLBACK")
         self.db.execute("BEGIN IMMEDIATE")
         self._reload_bounds()
+        self._deferred_state = None  # It may refer to entries that were just discarded.
 
     # --- Segments (in the open transaction) ---
 
@@ -308,8 +377,6 @@ class LogStorage:
             history: The configurations it contains.
             erased: Log indexes that are purged locally and must stay purged, whatever the files contain.
         """
-        next_segment = self.base.index // self.segments.size
-        self._staged = {number: staged for number, staged in self._staged.items() if number >= next_segment}
         self._staged[segment.number] = replace(segment, data=b""), history, erased
 
     def staged_history(self, position: Position) -> IndexedConfigurations:
@@ -354,7 +421,7 @@ class LogStorage:
                 or (index - 1) // self.segments.size == self._compacting_segment
             ):
                 self.segments.erase(index, payload)
-        self._wal_has_erased_data = True
+        self.wal_has_erased_data = True
 
     def purge_wal(self) -> bool:
         """If anything was erased, commit and truncate SQLite's write-ahead log to remove old copies.
@@ -362,12 +429,14 @@ class LogStorage:
         Returns:
             False if a reader blocked the truncation, in which case the caller should retry.
         """
-        if self._wal_has_erased_data:
-            self._wal_has_erased_data = not self.shrink_wal()
-        return not self._wal_has_erased_data
+        if self.wal_has_erased_data:
+            self.wal_has_erased_data = not self.shrink_wal()
+        return not self.wal_has_erased_data
 
     def shrink_wal(self) -> bool:
         """Commit and truncate SQLite's write-ahead log. Return False if a reader blocked the truncation."""
+        if self.db.total_changes != self.committed_changes:
+            self.commit()
         with self._rollback_if_disk_full():
             self.db.execute("COMMIT")
             try:

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import zmq
 from msgspec import Raw
+from zmq.utils.monitor import parse_monitor_message
 
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
@@ -70,9 +71,9 @@ The timeout is long, because a congested link can lose one packet several times 
 MAX_OUTBOUND_REQUESTS: Final = 64
 CONNECT_POLL_S: Final = 0.01
 CONSENSUS_PART_BYTES: Final = 4 << 10
-"""The largest part of a long message on the consensus port.
+"""The largest part of a long message on the consensus port, unless the link has proved fast.
 
-Parts stand in for heartbeats, so several must arrive within an election timeout even if the link slows down.
+Parts stand in for heartbeats, so several must arrive within an election timeout on a slow link.
 """
 MIN_LINK_BYTES_PER_S: Final = 32_000
 """The slowest supported link: 256 kbit/s."""
@@ -261,10 +262,12 @@ class RpcClient:
         self._last_header = b""
         self._pending: dict[int, _PeerCall] = {}
         self._last_call_id = 0
+        self.is_tcp_connected = False
+        """The peer was seen to accept the connection, although the CURVE handshake may be unfinished."""
         self.dealer = _Dealer(context, keys, server_key, address, FILES_LIMITS, self._receive)
         self._channel = Channel(self.dealer.write, timeouts, is_wanted=self._pending.__contains__)
-        self._monitor = self.dealer.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-        self._monitor_reader = SocketReader(self._loop, self._monitor, self._on_disconnect)
+        self._monitor = self.dealer.socket.get_monitor_socket(zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED)
+        self._monitor_reader = SocketReader(self._loop, self._monitor, self._on_connection_event)
 
     async def request(
         self,
@@ -377,8 +380,11 @@ class RpcClient:
             hint=translatable("Check that it is switched on and connected to the network."),
         )
 
-    def _on_disconnect(self) -> None:
-        self._monitor.recv_multipart(zmq.NOBLOCK)
+    def _on_connection_event(self) -> None:
+        event = parse_monitor_message(self._monitor.recv_multipart(zmq.NOBLOCK))["event"]
+        self.is_tcp_connected = event == zmq.EVENT_CONNECTED
+        if self.is_tcp_connected:
+            return
         self._channel.reset()
         sent = [call for call in self._pending.values() if call.is_sent]
         self._fail(sent, "The connection to the other computer was lost")

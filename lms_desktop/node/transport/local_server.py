@@ -102,7 +102,7 @@ class LocalServer:
         """Register the handler for a request type.
 
         Args:
-            request_type: Subclasses of `AdminRequest` are reachable only through `dispatch_admin_request`.
+            request_type: Subclasses of `AdminRequest` are reachable only through `parse_admin_request`.
             handler: Takes the request and returns the response or an awaitable of it. Exceptions become error
                 replies.
         """
@@ -110,14 +110,9 @@ class LocalServer:
             request_type, handler
         )
 
-    def dispatch_admin_request(self, encoded: bytes) -> Any:
-        """Run an encoded administrator request whose signature the caller has verified.
-
-        Returns:
-            The handler's response, or an awaitable of it.
-        """
-        request, handler = self._admin_handlers.parse(encoded)
-        return handler(request)
+    def parse_admin_request(self, encoded: bytes) -> tuple[Request[Any], Callable[..., Any]]:
+        """Return an administrator request and its handler. The caller checks the signature and the role."""
+        return self._admin_handlers.parse(encoded)
 
     def publish(self, event: Event) -> None:
         """Send an event to all subscribers. One that falls too far behind gets `Resync` instead."""

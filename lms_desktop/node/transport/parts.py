@@ -29,6 +29,11 @@ It is several times the send window, because ZeroMQ frees a queue's slots in bat
 """
 TARGET_DELAY_S: Final = 0.2
 """The queueing delay that a transfer may cause. It is well below Raft's election timeout."""
+FAST_PART_S: Final = 0.025
+"""A part may exceed its channel's usual limit if the link has delivered as many bytes in this time."""
+MAX_FAST_PART_BYTES: Final = 32 << 10
+"""If the link suddenly falls to 256 kbit/s, this still arrives within `RaftSettings.long_message_ms`."""
+SPEED_MEMORY_S: Final = 1.0
 MAX_QUEUED_BYTES: Final = 16 << 20
 MAX_QUEUED_MESSAGES: Final = 1_024
 WRITE_RETRY_S: Final = 0.05
@@ -68,12 +73,27 @@ class SendWindow:
     def __init__(self, max_part_bytes: int) -> None:
         self._max_part_bytes = max_part_bytes
         self._base_rtt_s = math.inf
+        self._fast_part_bytes = 0
+        self._measured_at = -math.inf
         self.size: float = MAX_WHOLE_BYTES
 
     @property
     def part_bytes(self) -> int:
         """The size of the next part. A slow link gets small ones, so that its progress is seen often."""
-        return max(MIN_PART_BYTES, min(int(self.size) // 4, self._max_part_bytes))
+        usual = min(int(self.size) // 4, self._max_part_bytes)
+        fast = min(int(self.size) // 2, self._fast_part_bytes, MAX_FAST_PART_BYTES)
+        return max(MIN_PART_BYTES, usual, fast)
+
+    def record_speed(self, delivered: int, sent_at: float, now: float) -> None:
+        """Record that this many bytes, which were in flight at `sent_at`, have just been acknowledged.
+
+        The best recent sample counts, as in BBR, because a busy peer delays its acknowledgements. A quick
+        delivery is not extrapolated, because a slow link may let a short burst through at once.
+        """
+        size = int(delivered * FAST_PART_S / max(now - sent_at, FAST_PART_S))
+        if size >= self._fast_part_bytes or now - self._measured_at > SPEED_MEMORY_S:
+            self._fast_part_bytes = size
+            self._measured_at = now
 
     def on_acknowledged(self, size: int, in_flight: int, rtt_s: float) -> None:
         """Resize the window after `size` of the `in_flight` bytes were acknowledged in `rtt_s` seconds.
@@ -100,6 +120,7 @@ class _SentPart(NamedTuple):
     number: int
     size: int
     sent_at: float
+    in_flight_bytes: int  # When it was sent, including itself.
 
 
 class Channel:
@@ -111,7 +132,7 @@ class Channel:
     Args:
         write: Sends on the connection.
         timeouts: The limits of a `ProgressDeadline`.
-        max_part_bytes: The size of parts on a fast link.
+        max_part_bytes: The limit on the size of parts, unless the link has proved faster (`FAST_PART_S`).
         is_wanted: Whether the incoming message with this key is still awaited. If not, the sender stops.
     """
 
@@ -181,6 +202,7 @@ class Channel:
             part = self._in_flight.popleft()
             self._in_flight_bytes -= part.size
             self._window.on_acknowledged(part.size, in_flight, now - part.sent_at)
+            self._window.record_speed(part.in_flight_bytes, part.sent_at, now)
         size = in_flight - self._in_flight_bytes
         self._deadline.extend(size, now)
         self._flush_soon()
@@ -269,8 +291,8 @@ class Channel:
         if not self._try_write(encode(part)):
             return False
         self._last_number = number
-        self._in_flight.append(_SentPart(number, len(data), self._loop.time()))
         self._in_flight_bytes += len(data)
+        self._in_flight.append(_SentPart(number, len(data), self._loop.time(), self._in_flight_bytes))
         message.offset += len(data)
         return True
 

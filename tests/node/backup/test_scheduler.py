@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import msgspec
-import psutil
 import pytest
 from msgspec.structs import replace
 
@@ -172,38 +171,36 @@ def test_removed_machine_stops_making_backups(tmp_path: Path) -> None:
     assert (scheduler.running, len(alarms)) == (None, 0)
 
 
-def test_doctor_warns_of_incomplete_or_same_disk_backup(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) -> None:
     now = int(time.time() * 1000)
     folder = f"{tmp_path.anchor}share"
-    share, own = SimpleNamespace(mountpoint=folder), SimpleNamespace(mountpoint=tmp_path.anchor)
     listed = [SimpleNamespace(problem="")]
 
-    def findings(missing: int, *mounted: SimpleNamespace) -> list[str]:
+    def findings(missing: int, *, is_on_own_disk: bool = False) -> list[str]:
         plans.save(
             tmp_path,
             BackupPlan(
                 f"{folder}/school",
                 2,
                 3,
-                completed=replace(backup_at(now), contents=replace(CONTENTS, missing=missing)),
+                completed=replace(
+                    backup_at(now), contents=replace(CONTENTS, missing=missing), is_on_own_disk=is_on_own_disk
+                ),
             ),
         )
 
         async def call(request: object, timeout_s: float) -> object:
             return listed if isinstance(request, ListBackups) else make_scheduler(tmp_path, now).state()
 
-        monkeypatch.setattr(psutil, "disk_partitions", lambda **_: mounted)
         link: Any = SimpleNamespace(data_dir=tmp_path, call=call)
         return [f"{finding.state}: {finding.what}" for finding in asyncio.run(node_checks.check_backup(link))]
 
     age = "The last backup is 0 days old."
-    assert findings(0, own, share) == [f"ok: {age}"]
-    assert findings(2, own, share) == [f"note: {age} 2 files are missing from it."]
-    assert findings(0, own) == [f"note: {age} It is on the same disk as the original data."]
+    assert findings(0) == [f"ok: {age}"]
+    assert findings(2) == [f"note: {age} 2 files are missing from it."]
+    assert findings(0, is_on_own_disk=True) == [f"note: {age} It is on the same disk as the original data."]
     listed.clear()
-    assert findings(0, own, share) == ["fault: The backup folder has no usable backup."]
+    assert findings(0) == ["fault: The backup folder has no usable backup."]
 
 
 def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
@@ -250,12 +247,12 @@ def test_cancelled_backup_is_not_a_failure(tmp_path: Path, monkeypatch: pytest.M
         assert scheduler.state().overdue, "the first storage node warns that no folder is set"
         with pytest.raises(NodeError, match="No backup folder"):
             scheduler.start_backup()
-        scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+        await scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
         scheduler.start_backup()
         await asyncio.sleep(0)
         await scheduler.close()
         assert (scheduler.running, scheduler.plan.failed_ms, scheduler.plan.error) == (None, 0, "")
-        scheduler.configure(ConfigureBackup("", 2, 3, True))
+        await scheduler.configure(ConfigureBackup("", 2, 3, True))
         assert not scheduler.state().overdue
 
     asyncio.run(run())
@@ -291,13 +288,13 @@ def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: p
 )
 def test_invalid_settings_are_rejected(tmp_path: Path, folder: str, hour: int, keep: int) -> None:
     with pytest.raises(NodeError):
-        make_scheduler(tmp_path, at(9)).configure(ConfigureBackup(folder, hour, keep, False))
+        asyncio.run(make_scheduler(tmp_path, at(9)).configure(ConfigureBackup(folder, hour, keep, False)))
     assert plans.load(tmp_path) == BackupPlan()
 
 
 @pytest.mark.parametrize("name", ["../x.list", "a/b.list", "..\\x"])
 def test_verification_rejects_paths_outside_the_folder(tmp_path: Path, name: str) -> None:
     scheduler = make_scheduler(tmp_path, at(9))
-    scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+    asyncio.run(scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False)))
     with pytest.raises(NodeError, match="not found"):
         scheduler.start_verification(name)

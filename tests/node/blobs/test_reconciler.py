@@ -52,8 +52,8 @@ def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pyte
 
             (tmp_path / "2/blobs/chunks").rename(tmp_path / "lost")  # the disk lost all chunks
             (tmp_path / "2/blobs/chunks").mkdir()
-            path = tmp_path / "lost" / (digits := sent.hashes[0].hex())[:2] / digits[2:4] / digits
-            damaged = tmp_path / "2/blobs/chunks" / digits[:2] / digits[2:4]
+            path = tmp_path / "lost" / (digits := sent.hashes[0].hex())[:2] / digits
+            damaged = tmp_path / "2/blobs/chunks" / digits[:2]
             damaged.mkdir(parents=True)
             original = path.read_bytes()
             (damaged / digits).write_bytes(original[:-1] + bytes([original[-1] ^ 1]))

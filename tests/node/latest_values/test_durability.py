@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, Mock, PropertyMock
 
 import pytest
 from msgspec.structs import replace
@@ -80,6 +80,7 @@ class Network:
         host = Mock(machine=number, voters=voters, clock=Clock(lambda: world.now, lambda: world.now))
         host.retention = self.retention
         host.ledger = Mock(db=world.db, machines=lambda: self.records, is_storage_node=voters.__contains__)
+        type(host.ledger).applied = PropertyMock(side_effect=lambda: world.index)
         host.transport = Mock(request=request, on_request=register)
         self.services[number] = LatestValueService(me, host, Mock(register=register), Mock(), self.swarm, set)
         self.services[number].start()

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import re
 import subprocess
 import sys
 import time
@@ -97,3 +98,12 @@ def test_a_missing_program_is_no_error(monkeypatch: pytest.MonkeyPatch, tmp_path
     assert inhibitor._process is None
     inhibitor.set_inhibited(False)
     assert time.process_time() - started_at < 1
+
+
+def test_package_permits_each_lock_that_is_requested(inhibit_log: Path) -> None:
+    rules = (Path(__file__).parents[3] / "packaging/debian/polkit.rules").read_text("utf-8")
+    inhibitor = SleepInhibitor()
+    inhibitor.set_inhibited(True)
+    until(lambda: inhibit_log.exists() and "--what=" in inhibit_log.read_text())
+    inhibitor.close()
+    assert re.findall(r"--what=(\S+)", inhibit_log.read_text()) == re.findall(r"inhibit-block-(\w+)", rules)

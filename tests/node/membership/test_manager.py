@@ -110,7 +110,7 @@ def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: P
     async def main() -> None:
         async with storage_nodes(tmp_path) as (membership, (first, *others)):
             await eventually(
-                lambda: first.host.is_leader and first.host.applied == first.host.raft.commit_index
+                lambda: first.host.is_leader and first.host.applied == first.host.raft.log.last.index
             )
             ledger = first.host.applied
             for node in others:

@@ -69,7 +69,7 @@ def test_sole_voter_leads_only_once_its_vote_is_durable() -> None:
 
 
 def test_own_vote_from_earlier_campaign_is_not_counted() -> None:
-    cluster = Cluster((1,))
+    cluster = Cluster((1,), settings=RaftSettings(slow_write_ms=60_000))  # The election does not wait.
     cluster.slow_disks = {1}
     cluster.step(1)
     cluster.idle(1200)

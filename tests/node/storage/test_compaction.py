@@ -316,6 +316,8 @@ class TestInstalling:
                 writer.commit()
             part = remote[number * SIZE : (number + 1) * SIZE]
             storage.stage_segment(segment, [(e.index, configuration_of(e)) for e in part if e.type == 2])
+            storage.install(segment.last)
+        storage.rollback()  # as a full disk would, after which the host repeats the installation
         at = position(remote[2 * SIZE - 1])
         assert storage.staged_history(at) == donor.load_raft_state(configuration_of).history[:4]
         storage.install(at)

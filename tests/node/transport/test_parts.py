@@ -114,3 +114,14 @@ def test_window_fills_the_link_with_a_short_queue(bytes_per_s: int, base_rtt_s: 
         rtt_s = max(base_rtt_s, window.size / bytes_per_s)
         window.on_acknowledged(window.part_bytes, int(window.size), rtt_s)
     assert window.size / bytes_per_s == pytest.approx(base_rtt_s + TARGET_DELAY_S, rel=0.1)
+
+
+@pytest.mark.parametrize("slow_bytes_per_s", [32_000, 125_000])
+def test_parts_are_large_only_while_the_link_is_fast(slow_bytes_per_s: int) -> None:
+    window = SendWindow(4096)
+    window.size = 128 << 10
+    assert window.part_bytes == 4096
+    window.record_speed(100_000, 0, 0.01)
+    assert window.part_bytes == 32 << 10
+    window.record_speed(window.part_bytes, 1, 1 + window.part_bytes / slow_bytes_per_s)
+    assert window.part_bytes == 4096

@@ -1,0 +1,203 @@
+"""Stores a backup's encrypted parts and signed index in a folder.
+
+Nothing here needs a key or the school's data. The app can therefore run it for a drive that the node's
+service cannot access (see `relay`).
+
+A drive may be unplugged as soon as a backup is reported as saved. Files and their directory entries are
+therefore synced before the index that lists them, and the index before any older backup is deleted.
+"""
+
+import contextlib
+import errno
+import os
+import secrets
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from lms_desktop.backup import folder as folders
+from lms_desktop.backup import format as layout
+from lms_desktop.backup.errors import BackupError, BackupFolderFullError, CorruptBackupError
+from lms_desktop.backup.format import BackupIndex, BackupPart
+from lms_desktop.errors import translatable
+from lms_desktop.system import filesystem
+
+_DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
+
+
+class Destination(Protocol):
+    """Where a backup is written. Every method may raise `BackupError` or `OSError`."""
+
+    def read_indexes(self) -> Iterator[bytes]:
+        """Yield the serialised indexes of the existing backups. The caller verifies their signatures."""
+
+    def require_space(self, needed: int) -> None:
+        """Raise `BackupFolderFullError` unless this many bytes are free."""
+
+    def is_intact(self, part: BackupPart) -> bool:
+        """Read a part back, and return whether it has its size and hash."""
+
+    def write_part(self, ciphertext: bytes) -> None:
+        """Store an encrypted part under its hash."""
+
+    def commit(self, raw_index: bytes) -> Path:
+        """Make the backup durable, prune older ones, and return the path of its index."""
+
+
+@contextlib.contextmanager
+def open_folder(
+    folder: Path, cluster_id: bytes, *, keep: int | None, reuse_unchanged: bool = False
+) -> Iterator[Destination]:
+    """Lock a school's subfolder for one backup. `writer.write_backup` describes the options.
+
+    Raises:
+        BackupError: The folder is missing or locked, or an `OSError` was raised inside the block.
+    """
+    school_dir = folders.school_folder(folder, cluster_id)
+    try:
+        school_dir.mkdir(exist_ok=True)
+        (school_dir / "parts").mkdir(exist_ok=True)
+        with folders.write_lock(school_dir) as refresh_lock:
+            for leftover in (*school_dir.glob("*.new"), *school_dir.glob("parts/*/*.new")):
+                filesystem.remove(leftover, missing_ok=True)
+            yield _Folder(school_dir, refresh_lock, keep, reuse_unchanged)
+        filesystem.fsync_directory(school_dir)
+    except OSError as error:
+        raise to_backup_error(school_dir, error) from error
+
+
+class _Folder:
+    def __init__(
+        self, school_dir: Path, refresh_lock: Callable[[], None], keep: int | None, reuse_unchanged: bool
+    ) -> None:
+        self._school_dir = school_dir
+        self._refresh_lock = refresh_lock
+        self._keep = keep
+        self._reuse_unchanged = reuse_unchanged
+
+    def read_indexes(self) -> Iterator[bytes]:
+        for listing in folders.list_backups(self._school_dir):
+            if listing.header is not None:
+                yield filesystem.read(listing.path)
+
+    def require_space(self, needed: int) -> None:
+        free = shutil.disk_usage(self._school_dir).free
+        if free < needed:
+            raise BackupFolderFullError(
+                translatable(
+                    "The backup needs about {needed} bytes, but only {free} are available",
+                    needed=needed,
+                    free=free,
+                ),
+                location=str(self._school_dir),
+                hint=translatable("Free up space, keep fewer backups, or choose another folder."),
+            )
+
+    def is_intact(self, part: BackupPart) -> bool:
+        self._refresh_lock()
+        try:
+            folders.read_part(self._school_dir, part)
+        except CorruptBackupError:
+            return False
+        return True
+
+    def write_part(self, ciphertext: bytes) -> None:
+        self._refresh_lock()
+        path = folders.part_path(self._school_dir, layout.part_hash(ciphertext))
+        path.parent.mkdir(exist_ok=True)
+        _write_file(path, ciphertext)
+
+    def commit(self, raw_index: bytes) -> Path:
+        index = layout.decode_index(raw_index)
+        self._sync_directories()
+        self._refresh_lock()
+        path = self._find_identical(index) if self._reuse_unchanged else None
+        if path is None:
+            path = self._school_dir / folders.index_file_name(index.header)
+            _write_file(path, raw_index, read_back=True)
+            filesystem.fsync_directory(self._school_dir)
+        self._refresh_lock()
+        if self._keep is not None:
+            self._prune(path, self._keep)
+        return path
+
+    def _sync_directories(self) -> None:
+        parts = self._school_dir / "parts"
+        for directory in (*parts.glob("??"), parts, self._school_dir, self._school_dir.parent):
+            filesystem.fsync_directory(directory)
+
+    def _find_identical(self, index: BackupIndex) -> Path | None:
+        """Return the most up-to-date backup if it differs from this one only in its ID and time."""
+        header = index.header
+        for latest in folders.list_backups(self._school_dir)[:1]:
+            is_same = latest.header and replace(latest.header, id=header.id, created=header.created) == header
+            if is_same and folders.read_index(latest.path).parts == index.parts:
+                return latest.path
+        return None
+
+    def _prune(self, newest: Path, keep: int) -> None:
+        """Delete all but the `keep` most up-to-date backups, then any unreferenced parts.
+
+        No part is deleted while there is an index whose parts are unknown.
+        """
+        listings = folders.list_backups(self._school_dir)
+        usable = [listing.path for listing in listings if listing.header is not None]
+        for path in usable[keep:]:
+            if path != newest:
+                filesystem.remove(path, missing_ok=True)
+        if any(listing.parts_unknown for listing in listings):
+            return
+        referenced = set[str]()
+        for path in {newest, *usable[:keep]}:
+            referenced.update(part.hash.hex() for part in folders.read_index(path).parts)
+        unreferenced = [path for path in self._school_dir.glob("parts/??/*") if path.name not in referenced]
+        for path in unreferenced:
+            filesystem.remove(path, missing_ok=True)
+        for directory in {path.parent for path in unreferenced}:
+            filesystem.fsync_directory(directory)
+
+
+def read_back_error() -> CorruptBackupError:
+    """Return the error for a drive that does not return what was written to it."""
+    return CorruptBackupError(
+        translatable("Data written to the backup folder could not be read back correctly"),
+        hint=translatable("The drive may be faulty. Try another one."),
+    )
+
+
+def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
+    """Write a file atomically and durably. With `read_back`, verify it before the rename."""
+    temporary = path.with_name(f"{secrets.token_hex(8)}.new")
+    try:
+        with temporary.open("xb") as file:
+            file.write(data)
+            filesystem.fsync(file)
+            _drop_page_cache(file.fileno())
+        if read_back and filesystem.read(temporary) != data:
+            raise read_back_error()
+        filesystem.replace(temporary, path)
+    except BaseException:
+        with contextlib.suppress(OSError):
+            filesystem.remove(temporary, missing_ok=True)
+        raise
+
+
+def _drop_page_cache(descriptor: int) -> None:
+    """Make the next read come from the disk."""
+    if hasattr(os, "posix_fadvise"):
+        with contextlib.suppress(OSError):
+            os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def to_backup_error(school_dir: Path, error: OSError) -> BackupError:
+    """Convert an `OSError` from writing to a backup folder to an error with advice for the user."""
+    if error.errno in _DISK_FULL_ERRNOS:
+        return BackupFolderFullError(
+            translatable("The backup folder is full"),
+            location=str(school_dir),
+            hint=translatable("Free up space. The next backup will resume where this one stopped."),
+        )
+    return folders.unavailable_error(school_dir, error, is_writing=True)
