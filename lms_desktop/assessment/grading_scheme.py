@@ -74,6 +74,8 @@ class LatePolicy(Record):
         zone: The IANA time zone in which days are counted. It is stored in the policy so that changing the
             school's zone changes no total. If it is empty, a day is 24 hours and no day is skipped.
         excuses_granted_time: Extra time, added or refunded minutes and reopening do not make a quiz late.
+        skips_school_holidays: The holidays of the course's school years do not count either. Apps add them
+            to `holidays` with `including` before they count days, and never save the result.
     """
 
     per_day: Percent = 0
@@ -82,6 +84,13 @@ class LatePolicy(Record):
     excuses_granted_time: Annotated[bool, Since(2)] = False
     skipped_weekdays: Annotated[tuple[Weekday, ...], Meta(max_length=7), Since(2)] = ()
     holidays: Annotated[tuple[Holiday, ...], Meta(max_length=MAX_HOLIDAYS), Since(2)] = ()
+    skips_school_holidays: Annotated[bool, Since(3)] = False
+
+    def including(self, school_holidays: tuple[Holiday, ...]) -> "LatePolicy":
+        """Return the policy by which days are counted in a course whose years have these holidays."""
+        if not self.skips_school_holidays:
+            return self
+        return replace(self, holidays=(*self.holidays, *school_holidays))
 
     def skips(self, day: date) -> bool:
         """Return whether a day is a skipped weekday or a holiday."""
@@ -90,8 +99,13 @@ class LatePolicy(Record):
         return is_holiday or day.weekday() in self.skipped_weekdays
 
     def counting_like(self, other: "LatePolicy") -> "LatePolicy":
-        """Return a copy of this policy with the `zone` and `excuses_granted_time` of `other`."""
-        return replace(self, zone=other.zone, excuses_granted_time=other.excuses_granted_time)
+        """Return a copy of this policy that treats the clock, extra time and school holidays like `other`."""
+        return replace(
+            self,
+            zone=other.zone,
+            excuses_granted_time=other.excuses_granted_time,
+            skips_school_holidays=other.skips_school_holidays,
+        )
 
     def penalty(self, points: int, possible: int, days_late: int) -> int:
         """Return the deduction, rounded down. It never exceeds `points`."""
@@ -115,6 +129,7 @@ class GradingScheme(Record):
         weighted_by_term: The year's total is the mean of the term totals by `term_weights`, in which a term
             without a weight counts for nothing. Otherwise terms do not affect it.
         pass_mark: The lowest total that passes, or None if staff have not set one. It changes no total.
+        equal_terms: While `term_weights` is empty, all terms have the same weight.
     """
 
     categories: Annotated[tuple[GradeCategory, ...], Meta(min_length=1, max_length=MAX_CATEGORIES)] = (
@@ -128,6 +143,7 @@ class GradingScheme(Record):
     weighted_by_term: Annotated[bool, Since(2)] = False
     term_weights: Annotated[tuple[TermWeight, ...], Meta(max_length=MAX_TERM_WEIGHTS), Since(2)] = ()
     pass_mark: Annotated[Percent | None, Since(3)] = None
+    equal_terms: Annotated[bool, Since(3)] = False
 
     def __post_init__(self) -> None:
         if any((rule.category or 0) >= len(self.categories) for rule in self.rules):
@@ -146,14 +162,24 @@ class GradingScheme(Record):
         """Return the scheme with one item's rule added or replaced."""
         return replace(self, rules=(*(other for other in self.rules if other.item != rule.item), rule))
 
+    @property
+    def has_equal_terms(self) -> bool:
+        """Whether every term has the same weight, including terms that are added later."""
+        return self.equal_terms and not self.term_weights
+
     def term_weight(self, term: int) -> int | None:
         """Return a term's weight, or None if it has not been given one."""
+        if self.has_equal_terms:
+            return HUNDRED_PERCENT
         return next((entry.weight for entry in self.term_weights if entry.term == term), None)
 
     def without_terms(self) -> "GradingScheme":
-        """Return the scheme without anything that depends on one school's terms."""
+        """Return the scheme without anything that depends on one school's calendar."""
         rules = tuple(replace(rule, term=None) for rule in self.rules)
-        return replace(self, rules=rules, weighted_by_term=False, term_weights=())
+        late = replace(self.late, skips_school_holidays=False)
+        return replace(
+            self, rules=rules, late=late, weighted_by_term=False, term_weights=(), equal_terms=False
+        )
 
     def is_failing(self, percent: int | None) -> bool:
         """Return whether there is a total and a pass mark, and the total is below it."""

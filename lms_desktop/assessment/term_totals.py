@@ -18,6 +18,19 @@ from lms_desktop.assessment.totals import (
 )
 
 
+class IssuedTotal(NamedTuple):
+    """An issued term grade that has taken the place of the calculated total `since` a time (Unix ms).
+
+    A word, such as "Incomplete", has a `label` but no `percent`.
+    """
+
+    term: int
+    percent: int | None = None
+    label: str = ""
+    since: int = 0
+    unreadable: bool = False
+
+
 class TermTotal(NamedTuple):
     """One student's total in one term.
 
@@ -32,10 +45,13 @@ class TermTotal(NamedTuple):
     total: CourseTotal
     override: int | None = None
     unreadable: bool = False
+    issued: IssuedTotal | None = None
 
     @property
     def percent(self) -> int | None:
-        """The override if there is one, otherwise the calculated total."""
+        """The issued total or else the override, if there is one. Otherwise the calculated total."""
+        if self.issued is not None:
+            return self.issued.percent
         if self.override is not None:
             return self.override
         return None if self.unreadable else self.total.percent

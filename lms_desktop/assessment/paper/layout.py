@@ -8,6 +8,7 @@ questions are numbered from 1, as they are printed.
 """
 
 import re
+from itertools import pairwise
 from typing import Annotated, Final, Self
 
 from msgspec import Meta
@@ -82,6 +83,14 @@ class BubbleGroup(Record):
     radius: Count
     crop: Box
 
+    @property
+    def is_unlettered(self) -> bool:
+        """Whether the bubbles are a row without room for letters between them, as on a small answer sheet."""
+        return any(
+            y == next_y and abs(next_x - x) < 4 * self.radius
+            for (x, y), (next_x, next_y) in pairwise(self.centres)
+        )
+
 
 class WrittenArea(Record):
     """The room for a handwritten answer, with a margin. A long one can continue on the next page."""
@@ -107,11 +116,16 @@ class PrintedPage(Record):
     def with_question(self, crop: Box) -> Box:
         """Extend an answer's crop to the text that is printed between it and the answer above.
 
-        The layout does not record where a question starts, so at most an eighth of the page is added.
+        The layout does not record where a question starts, so at most an eighth of the page is added. The
+        header is never added, because it has the student's name. Nothing is added on a small answer sheet,
+        where there are only other answers to add.
         """
+        if any(group.is_unlettered for group in self.bubbles):
+            return crop
         answers = [group.crop for group in self.bubbles] + [area.crop for area in self.written]
+        header_bottom = self.corners[0].top + self.corners[0].height
         bottoms = [other.top + other.height for other in answers if other.top < crop.top]
-        top = min(crop.top, max(0, crop.top - self.height // 8, *bottoms))
+        top = min(crop.top, max(header_bottom, crop.top - self.height // 8, *bottoms))
         return Box(0, top, self.width, crop.top + crop.height - top)
 
     @property

@@ -30,7 +30,7 @@ class PageProblem(IntEnum):
     """The page has no readable corner code, like every page of a test that the app did not print."""
     BLANK = 2
     SEVERAL_PAGES = 3
-    """The scan shows the corner codes of more than one page."""
+    """The scan shows pages that could not be separated, because they overlap or lack corner codes."""
     OTHER_TEST = 4
     """The page's corner codes belong to none of this test's print runs."""
     UNREADABLE = 5

@@ -3,6 +3,7 @@
 As in Plom, every scan ends up in exactly one place, so that a review can account for all of them.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -70,3 +71,44 @@ def sort_scans(codes: Sequence[PageCode | None], layouts: Sequence[PrintLayout])
         pages[code.page - 1].append(index)
     copies = {copy: SortedCopy(tuple(map(tuple, pages))) for copy, pages in scans.items()}
     return SortedScans(copies, tuple(unknown))
+
+
+def split_photocopies(images: Sequence[Sequence[int]], page_count: int) -> list[list[int]]:
+    """Propose which scans of photocopies of one printed copy are the same student's.
+
+    Photocopies have identical codes, so the only evidence is the scanned order. A stack ends where a page
+    number repeats or goes back. A missing page therefore leaves one short stack, and shifts no other. Some
+    scanners deliver the last page first, so the pile is read backwards if that gives fewer stacks.
+
+    Args:
+        images: The printed page numbers on each scanned image, in scanned order.
+        page_count: The number of pages in the printed copy.
+
+    Returns:
+        The stacks in scanned order, as ascending indexes into the concatenation of `images`.
+    """
+    booklet_pages = 4 * math.ceil(page_count / 4)
+    scans: list[_Photocopy] = []
+    for numbers in images:
+        # The sides of a booklet of eight pages show pages 8 and 1, 2 and 7, 6 and 3, and 4 and 5.
+        is_booklet_side = len(numbers) == 2 and sum(numbers) == booklet_pages + 1
+        for number in numbers:
+            scans.append(_Photocopy(len(scans), number, min(numbers) if is_booklet_side else number))
+    stacks = min(_ascending_runs(scans), _ascending_runs(scans[::-1]), key=len)
+    return sorted(sorted(scan.position for scan in stack) for stack in stacks)
+
+
+class _Photocopy(NamedTuple):
+    position: int
+    page: int
+    side: int  # which side of the student's sheets the page is on
+
+
+def _ascending_runs(scans: Sequence[_Photocopy]) -> list[list[_Photocopy]]:
+    runs: list[list[_Photocopy]] = []
+    for scan in scans:
+        if runs and scan.side >= runs[-1][-1].side and all(scan.page != other.page for other in runs[-1]):
+            runs[-1].append(scan)
+        else:
+            runs.append([scan])
+    return runs

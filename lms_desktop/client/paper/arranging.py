@@ -34,6 +34,7 @@ from lms_desktop.school.paper.placements import (
     PileDelete,
     PileEdit,
     PlacementRow,
+    list_placements,
 )
 from lms_desktop.school.paper.scans import LostPage
 from lms_desktop.school.records import RecordRow
@@ -70,6 +71,11 @@ async def give_copy(session: Session, pile: Pile, copy: CopyId, student: int) ->
 async def unassign_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
     """Take pages away from their students, and group them as one stack that has no student yet."""
     return await split_pages(session, pile, pages, max(len(pages), 1))
+
+
+async def separate_photocopies(session: Session, pile: Pile, pages: Collection[int]) -> Pile:
+    """Take pages away from their student, so that they form the stacks of `Pile.photocopies`."""
+    return await _edit(session, pile, [PageEdit(page, student=UNASSIGNED, stack=0) for page in pages])
 
 
 async def split_pages(session: Session, pile: Pile, pages: Sequence[int], pages_per_student: int) -> Pile:
@@ -124,7 +130,11 @@ async def identify_page(session: Session, pile: Pile, page: int, student: int, c
 
 
 async def choose_scan(session: Session, pile: Pile, page: int) -> Pile:
-    """Use this scan of a printed page. The student's other scans of it are listed as discarded."""
+    """Use this scan of a printed page. The student's other scans of it are listed as discarded.
+
+    Raises:
+        CommandRejectedError: A colleague has given one of these scans to another student since `pile`.
+    """
     chosen = pile.pages[page]
     others = [] if chosen.copy is None else pile.copy_pages(chosen.copy)
     edits = [
@@ -134,6 +144,10 @@ async def choose_scan(session: Session, pile: Pile, page: int) -> Pile:
         and other.code == chosen.code
         and other.placement.student == chosen.placement.student
     ]
+    scans = {page, *(edit.page for edit in edits)}
+    placements = await session.query(list_placements, pile.assignment)
+    if any(row.page in scans and row.student != chosen.placement.student for row in placements):
+        raise CommandRejectedError(Outcome.PAGE_MOVED, Outcome.PAGE_MOVED.message)
     return await _edit(session, pile, [PageEdit(page, state=PageState.IN_USE), *edits])
 
 
@@ -388,10 +402,6 @@ async def _send_edits(session: Session, pile: Pile, edits: Sequence[PageEdit]) -
 
 
 async def _save_scripts(session: Session, pile: Pile, students: Sequence[StudentPages]) -> None:
-    replaced = [
-        PageEdit(page.id, state=PageState.REPLACED) for student in students for page in student.older_scans
-    ]
-    await _send_edits(session, pile, replaced)
     rejection = None
     for student in students:
         try:

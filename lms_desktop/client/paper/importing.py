@@ -10,7 +10,7 @@ from lms_desktop.assessment.paper.readings import PageProblem
 from lms_desktop.client.errors import file_read_error
 from lms_desktop.client.paper.staging import PageSource, PageStager
 from lms_desktop.client.session import Session
-from lms_desktop.documents.paper.scan_file import MAX_SCAN_BYTES, ScanFile
+from lms_desktop.documents.paper.scan_file import MAX_SCAN_BYTES, ScanFile, ScannedPage
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 
@@ -155,17 +155,23 @@ class _ScanImporter:
             if self._should_stop():
                 self.report.is_stopped = True
                 return
-            await self._import_page(
-                scan, PageSource(scan.digest(index), file, scan.name, index, self._sequence)
-            )
-            self._sequence += 1
+            await self._import_image(scan, file, index)
         self._on_progress(ScanProgress(scan.name, file_index, total, total))
 
-    async def _import_page(self, scan: ScanFile, source: PageSource) -> None:
+    async def _import_image(self, scan: ScanFile, file: bytes, index: int) -> None:
+        """Import one page of a file. If it shows several, it is always read, as some may be new."""
+        if self._stager.has(PageSource(scan.digest(index), file, scan.name, index, self._sequence)):
+            self._file_report.known += 1
+            self._sequence += 1
+            return
+        for page in await asyncio.to_thread(scan.read_page, index, self._stager.layouts):
+            await self._import_page(page, PageSource(page.digest, file, scan.name, index, self._sequence))
+            self._sequence += 1
+
+    async def _import_page(self, page: ScannedPage, source: PageSource) -> None:
         if self._stager.has(source):
             self._file_report.known += 1
             return
-        page = await asyncio.to_thread(scan.read_page, source.index, self._stager.layouts)
         if page.reading.problem is PageProblem.UNREADABLE:
             self._file_report.unreadable.append(source.index + 1)
             return

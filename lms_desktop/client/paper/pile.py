@@ -9,12 +9,13 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
+from itertools import groupby
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.paper.layout import PageCode, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem, PageReading
-from lms_desktop.assessment.paper.sorting import CopyId, SortedScans, sort_scans
+from lms_desktop.assessment.paper.sorting import CopyId, SortedScans, sort_scans, split_photocopies
 from lms_desktop.client.paper.print_runs import load_layout, load_print_runs
 from lms_desktop.client.paper.scripts import load_scripts
 from lms_desktop.client.records import LoadedRecord, load_records
@@ -72,7 +73,10 @@ class ScriptProblemKind(Enum):
     MISSING = auto()
     """A printed page has no scan. Import one, or use `identify_page` or `accept_missing`."""
     REPEATED = auto()
-    """A printed page has several scans. The last is used, unless `choose_scan` selects another."""
+    """A printed page has several scans. Use `choose_scan` or `separate_photocopies`.
+
+    Staff always decide, because the app cannot tell a rescan from a classmate's work on a photocopy.
+    """
     UNKNOWN = auto()
     """A page has no code of this test. Use `identify_page`, `attach_extra` or `discard_pages`."""
     OTHER_COPY = auto()
@@ -90,14 +94,11 @@ class ScriptProblem:
     Attributes:
         pages: The pages concerned. Repeated scans are oldest first.
         code: The printed page that is missing or repeated.
-        is_blocking: The problem prevents confirming the script. The only problem that does not is a rescan:
-            the same page from a later import, with the same bubbles filled in.
     """
 
     kind: ScriptProblemKind
     pages: tuple[PilePage, ...] = ()
     code: PageCode | None = None
-    is_blocking: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +145,7 @@ class StudentPages:
     @property
     def is_blocked(self) -> bool:
         """Whether a problem prevents confirming."""
-        return any(problem.is_blocking for problem in self.problems)
+        return bool(self.problems)
 
     @property
     def can_confirm(self) -> bool:
@@ -180,13 +181,36 @@ class Pile:
     def stacks(self) -> list[tuple[PilePage, ...]]:
         """The pages without a student, in groups that each seem to be one student's work.
 
-        A group is the pages of one printed copy, pages that staff grouped by splitting, or a single page.
+        A group is the pages of one printed copy or of one photocopy of it, pages that staff grouped by
+        splitting, or a single page.
         """
         stacks: defaultdict[object, list[PilePage]] = defaultdict(list)
         for page in self.pages.values():
             if page.placement.student == UNASSIGNED and page.placement.state is PageState.IN_USE:
-                stacks[page.placement.stack or page.copy or ("single", page.id)].append(page)
+                proposed = self.photocopies.get(page.id) or page.copy or ("single", page.id)
+                stacks[page.placement.stack or proposed].append(page)
         return sorted(map(tuple, stacks.values()), key=lambda stack: min(page.import_order for page in stack))
+
+    @cached_property
+    def photocopies(self) -> dict[int, tuple[int, ...]]:
+        """For each page of a copy with repeated pages, the IDs of the pages in its proposed stack.
+
+        Assigned and discarded pages take part, so that dealing with one stack never regroups the others.
+        """
+        by_copy: defaultdict[CopyId, list[PilePage]] = defaultdict(list)
+        for page in sorted(self.pages.values(), key=lambda page: page.import_order):
+            if page.copy is not None and page.copy.run in self.runs:
+                by_copy[page.copy].append(page)
+        stacks = []
+        for copy, pages in by_copy.items():
+            if len({page.code for page in pages}) < len(pages):
+                for _time, imported in groupby(pages, lambda page: page.scan.imported_at):
+                    stacks += _propose_stacks(list(imported), self.page_count(copy))
+        return {page_id: stack for stack in stacks for page_id in stack}
+
+    def page_count(self, copy: CopyId) -> int:
+        """Return the number of pages with which a copy was printed."""
+        return len(self.runs[copy.run].layout.copies[copy.copy - 1].pages)
 
     @cached_property
     def discarded(self) -> list[PilePage]:
@@ -197,6 +221,12 @@ class Pile:
         """Return the pages of a printed copy that are in use, wherever they are."""
         in_use = (page for page in self.pages.values() if page.placement.state is PageState.IN_USE)
         return [page for page in in_use if page.copy == copy]
+
+
+def _propose_stacks(pages: Sequence[PilePage], page_count: int) -> list[tuple[int, ...]]:
+    images = groupby(pages, lambda page: (page.scan.file, page.scan.index))
+    numbers = [[page.code.page for page in image if page.code] for _source, image in images]
+    return [tuple(pages[index].id for index in stack) for stack in split_photocopies(numbers, page_count)]
 
 
 async def load_pile(session: Session, *, course: int, assignment: int, previous: Pile | None = None) -> Pile:
@@ -301,22 +331,10 @@ def _find_repeats(result: SortedScans, scans: Sequence[PilePage]) -> list[Script
     problems = []
     for copy, sorted_copy in result.copies.items():
         for number, indexes in sorted_copy.repeated.items():
-            *older, newest = (scans[index] for index in indexes)
-            is_rescan = all(_is_rescan(newest.scan, old.scan) for old in older)
+            pages = tuple(scans[index] for index in indexes)
             code = PageCode(*copy, number)
-            problems.append(ScriptProblem(ScriptProblemKind.REPEATED, (*older, newest), code, not is_rescan))
+            problems.append(ScriptProblem(ScriptProblemKind.REPEATED, pages, code))
     return problems
-
-
-def _is_rescan(new: StoredScan, old: StoredScan) -> bool:
-    """Return whether `new` can be taken for a second scan of the same sheet as `old`.
-
-    It must come from another file and import, and its clearly read bubbles must agree. Otherwise the scans
-    may be the work of two students who wrote on photocopies of one page.
-    """
-    groups = zip(new.reading.clear_marks, old.reading.clear_marks, strict=False)
-    agree = all(a is None or b is None or a == b for a, b in groups)
-    return agree and new.file != old.file and new.imported_at != old.imported_at
 
 
 def _find_strays(

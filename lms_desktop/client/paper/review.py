@@ -29,6 +29,8 @@ class PileIssueKind(IntEnum):
     Unidentified pages come before missing pages, because identifying one may supply a missing page.
     """
 
+    BROKEN_SEQUENCE = auto()
+    PHOTOCOPY = auto()
     UNASSIGNED = auto()
     SPARE = auto()
     UNKNOWN = auto()
@@ -137,7 +139,7 @@ class PileReview:
 
     @cached_property
     def stacks(self) -> list[tuple[PilePage, ...]]:
-        """The groups of pages that still need a student: spare copies, and groups made by splitting."""
+        """The groups of pages that still need a student: spares, photocopies and those made by splitting."""
         return [stack for stack in self.pile.stacks if stack[0].placement.stack or stack[0].copy]
 
     @cached_property
@@ -166,13 +168,26 @@ class PileReview:
             return PaperStep.PRINT if must_print else PaperStep.IMPORT
         if len(self.unsplit_pages) > 1:
             return PaperStep.SPLIT
-        if self.stacks and not self.has_codes:
+        if self.issues_of(PileIssueKind.BROKEN_SEQUENCE):
+            return PaperStep.REVIEW
+        if self._has_photocopies or (self.stacks and not self.has_codes):
             return PaperStep.ASSIGN
         if any(self.ready or issue.kind is not PileIssueKind.NO_SCRIPT for issue in self.open_issues):
             return PaperStep.REVIEW
         if self.ready:
             return PaperStep.CONFIRM
         return PaperStep.GRADE if self._has_scripts else PaperStep.IMPORT
+
+    def stack_kind(self, stack: Sequence[PilePage]) -> PileIssueKind:
+        """Classify one of `stacks`. A photocopy's sequence is broken unless it has each printed page once."""
+        copy = stack[0].copy
+        if copy is None:
+            return PileIssueKind.UNASSIGNED
+        if stack[0].id not in self.pile.photocopies:
+            return PileIssueKind.SPARE
+        numbers = sorted(page.code.page for page in stack if page.code and page.copy == copy)
+        is_whole = numbers == list(range(1, self.pile.page_count(copy) + 1))
+        return PileIssueKind.PHOTOCOPY if is_whole else PileIssueKind.BROKEN_SEQUENCE
 
     def issues_of(self, kind: PileIssueKind) -> list[PileIssue]:
         return [issue for issue in self.issues if issue.kind is kind]
@@ -220,12 +235,16 @@ class PileReview:
         return self.has_codes or page.scan.reading.problem not in (PageProblem.NO_CODE, PageProblem.BLANK)
 
     @property
+    def _has_photocopies(self) -> bool:
+        return any(stack[0].id in self.pile.photocopies for stack in self.stacks)
+
+    @property
     def _has_scripts(self) -> bool:
         return any(student.confirmed and not student.is_absent for student in self.pile.students.values())
 
     def _find_unassigned(self) -> Iterator[PileIssue]:
         for stack in self.stacks:
-            yield PileIssue(PileIssueKind.SPARE if stack[0].copy else PileIssueKind.UNASSIGNED, pages=stack)
+            yield PileIssue(self.stack_kind(stack), pages=stack)
         if self.unsplit_pages:
             yield PileIssue(PileIssueKind.UNASSIGNED, pages=tuple(self.unsplit_pages))
         for page in self.stray_pages:
@@ -250,7 +269,7 @@ class PileReview:
         A missing script needs a decision only once the scans have been imported and assigned.
         """
         is_assigning = not self.has_codes and bool(self.stacks or self.unsplit_pages)
-        is_open = bool(self.pile.pages or self._has_scripts) and not is_assigning
+        is_open = bool(self.pile.pages or self._has_scripts) and not (is_assigning or self._has_photocopies)
         for student in self.pile.students.values():
             if student.is_absent and not student.pages:
                 yield PileIssue(PileIssueKind.ABSENT, student.student, is_open=False)
@@ -265,7 +284,7 @@ def _stray_kind(page: PilePage) -> PileIssueKind:
 def _describe_problem(student: int, problem: ScriptProblem) -> PileIssue:
     is_stray = problem.kind is ScriptProblemKind.UNKNOWN
     kind = _stray_kind(problem.pages[0]) if is_stray else _PROBLEM_KINDS[problem.kind]
-    return PileIssue(kind, student, problem.pages, problem.code, is_open=problem.is_blocking)
+    return PileIssue(kind, student, problem.pages, problem.code)
 
 
 async def load_review(session: Session, *, assignment: int, previous: Pile | None = None) -> PileReview:

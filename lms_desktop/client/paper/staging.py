@@ -17,6 +17,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import UNASSIGNED, PageEdit, PageState, PileEdit, list_placements
+from lms_desktop.school.paper.print_runs import SPARE
 from lms_desktop.school.paper.scans import MAX_FILE_NAME_LENGTH, StoredScan
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.wire import at_version
@@ -30,7 +31,7 @@ class PageSource:
     """Where a page comes from.
 
     Attributes:
-        digest: `ScanFile.digest` of the page.
+        digest: `ScannedPage.digest`.
         file: Identifies the content of its file.
         index: Its 0-based position in that file.
         sequence: Its 0-based position among all the pages of the import.
@@ -142,8 +143,17 @@ class PageStager:
     def _propose(self, source: PageSource, code: PageCode | None) -> PageEdit:
         if code is None:
             return PageEdit(source.page, rank=source.sequence)
-        student = self._owners.get(CopyId(code.run, code.copy), UNASSIGNED)
-        return PageEdit(source.page, student=student, rank=code.page)
+        copy = CopyId(code.run, code.copy)
+        if copy in self._owners and self._may_be_photocopy(copy, code):
+            del self._owners[copy]  # The pages that follow may be of the same photocopy.
+        return PageEdit(source.page, student=self._owners.get(copy, UNASSIGNED), rank=code.page)
+
+    def _may_be_photocopy(self, copy: CopyId, code: PageCode) -> bool:
+        """Return whether this repeats a page of a spare. As a rescan, it could replace a classmate's work."""
+        run = self._pile.runs.get(copy.run)
+        if run is None or run.record.students[copy.copy - 1] != SPARE:
+            return False
+        return any(page.code == code for page in self._pile.copy_pages(copy))
 
 
 def _copy_owners(pile: Pile, students: set[int]) -> dict[CopyId, int]:

@@ -6,6 +6,7 @@ student's.
 """
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -56,6 +57,7 @@ def _ray_weights() -> np.ndarray:
     is_along = np.abs(turned.real / _RADIUS - 0.48) < 0.22
     weights: np.ndarray = is_along * np.exp(-((turned.imag / 0.7) ** 2))
     weights /= weights.sum(0)
+    weights[weights < 1e-9] = 0  # as subnormal float32 numbers, these would slow every product down
     return weights.reshape(_X.size, -1, 8).astype(np.float32)
 
 
@@ -128,12 +130,17 @@ def _patches(image: np.ndarray, centres: np.ndarray, half: int) -> np.ndarray:
 
 def _ring_scores(ink: np.ndarray) -> np.ndarray:
     """Return how much each pixel looks like the centre of a bubble: ink on a ring, and paper around it."""
+    size = tuple(-(-side // 64) * 64 for side in ink.shape)  # other sizes are slow
+    scores = np.fft.irfft2(np.fft.rfft2(ink, size) * _ring_spectrum(size), size)
+    return scores[_HALF:, _HALF:]
+
+
+@lru_cache(maxsize=4)
+def _ring_spectrum(size: tuple[int, ...]) -> np.ndarray:
     ring = np.exp(-(((_DISTANCE - 1) / 0.12) ** 2))
     around = np.exp(-(((_DISTANCE - 1.35) / 0.15) ** 2))
     kernel = (ring / ring.sum() - around / around.sum()).astype(np.float32)
-    size = [-(-side // 64) * 64 for side in ink.shape]  # other sizes are slow
-    scores = np.fft.irfft2(np.fft.rfft2(ink, size) * np.fft.rfft2(kernel, size), size)
-    return scores[_HALF:, _HALF:]
+    return np.fft.rfft2(kernel, size)
 
 
 def _peak(scores: np.ndarray) -> np.ndarray:

@@ -1,6 +1,7 @@
 """Finds the QR codes in the corners of a scanned page, and fits a mapping from the print to the scan."""
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -52,12 +53,36 @@ class PageLocation(NamedTuple):
         """Map points of shape (n, 2) to pixels."""
         return _project(self.homography, points)
 
+    def unproject(self, pixels: np.ndarray) -> np.ndarray:
+        """Map pixels of shape (n, 2) to the layout's coordinates."""
+        return _project(np.linalg.inv(self.homography), pixels)
+
 
 def find_codes(grey: Image.Image) -> list[FoundCode]:
     """Return the corner codes in a greyscale image. Slower searches run only while codes are missing."""
-    found = _search(grey, CORNERS - 1)
+    found = _search(grey, has_enough_codes)
+    for page in dict.fromkeys(code.page for code in found):
+        found += _find_fourth_code(grey, [code for code in found if code.page == page])
+    return found
+
+
+def has_enough_codes(codes: Sequence[FoundCode]) -> bool:
+    """Return whether there are codes, and they suffice to locate every page that they belong to.
+
+    A page needs three. Photocopies of one page have the same codes, so only one code may be missing among
+    them.
+    """
+    for page in {code.page for code in codes}:
+        corners = Counter(code.corner for code in codes if code.page == page)
+        if corners.total() < CORNERS * max(corners.values()) - 1:
+            return False
+    return bool(codes)
+
+
+def _find_fourth_code(grey: Image.Image, found: Sequence[FoundCode]) -> list[FoundCode]:
+    """If `found` has exactly three corners of a page, search closely where the fourth should be."""
     if len(found) != CORNERS - 1 or len({code.corner for code in found}) != len(found):
-        return found
+        return []
     # Opposite corners have indices that add up to 3, and the four form roughly a parallelogram.
     centres = {code.corner: code.outline.mean(0) for code in found}
     (missing,) = set(range(CORNERS)) - set(centres)
@@ -65,10 +90,14 @@ def find_codes(grey: Image.Image) -> list[FoundCode]:
     reach = 4 * found[0].side
     start = np.maximum(expected - reach, 0).astype(int)
     end = np.minimum(expected + reach, grey.size).astype(int)
-    if (end - start).min() > found[0].side:
-        nearby = _search(grey.crop((*start, *end)), 1)
-        found += [code._replace(outline=code.outline + start) for code in nearby]
-    return found
+    if (end - start).min() <= found[0].side:
+        return []
+
+    def is_wanted(code: FoundCode) -> bool:
+        return code.page == found[0].page and code.corner == missing
+
+    nearby = _search(grey.crop((*start, *end)), lambda codes: any(map(is_wanted, codes)))
+    return [code._replace(outline=code.outline + start) for code in nearby if is_wanted(code)]
 
 
 def find_mirrored_code(ink: np.ndarray) -> FoundCode | None:
@@ -108,14 +137,14 @@ def box_outline(box: Box) -> np.ndarray:
     return unit_square * (box.width, box.height) + (box.left, box.top)
 
 
-def _search(grey: Image.Image, wanted: int) -> list[FoundCode]:
+def _search(grey: Image.Image, is_enough: Callable[[Sequence[FoundCode]], bool]) -> list[FoundCode]:
     found: list[FoundCode] = []
     for image, binarizer in _attempts(grey):
         for code in _decode(image, binarizer, grey.width / image.width):
             is_known = any(_is_same(code, other) for other in found)
             if not is_known and not _shows_through(code, grey):
                 found.append(code)
-        if len(found) >= wanted:
+        if is_enough(found):
             break
     return found
 

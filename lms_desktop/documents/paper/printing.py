@@ -31,6 +31,7 @@ MAX_PDF_BYTES: Final = 100_000_000
 PageSize = Literal["A4", "Letter"]
 A4: Final[PageSize] = "A4"
 LETTER: Final[PageSize] = "Letter"
+SheetsPerPage = Literal[4, 2, 1]
 PrintProgress = Callable[[int, int], None]
 """Called on the event loop with the number of steps that are done, and their total."""
 
@@ -46,11 +47,16 @@ class PrintOptions(msgspec.Struct, frozen=True):
         duplex: Give each copy an even number of pages, so that the next one starts on a new sheet.
         answer_sheet: Print a quiz's questions once, without names, and only an answer sheet for each copy.
             Every copy then gets the first copy's seed.
+        sheets_per_page: The most answer sheets to print on one page. Fewer are printed if a student's answers
+            need more room. Sheets that share a page are cut apart, so `duplex` does not apply to them.
+        question_papers: How many question papers to print with the answer sheets.
     """
 
     page_size: PageSize = "A4"
     duplex: bool = False
     answer_sheet: bool = False
+    sheets_per_page: SheetsPerPage = 1
+    question_papers: int = 1
 
 
 class CopyToPrint(msgspec.Struct, frozen=True):
@@ -71,9 +77,12 @@ class PrintedTest(msgspec.Struct, frozen=True, tag=True):
     Attributes:
         copies: What students write on and return.
         answer_key: Only for a quiz.
-        questions: The question paper that goes with answer sheets.
+        questions: The question papers that go with answer sheets.
         warnings: A localised sentence for each picture, formula or character that could not be printed.
             Show them before the teacher prints.
+        sheets_per_page: How many of the layout's pages are on each page of `copies`, row by row.
+        paper_count: The sheets of paper that `copies` and `questions` take together.
+        has_shuffled_options: Some options are not in their author's order.
     """
 
     layout: PrintLayout
@@ -81,6 +90,9 @@ class PrintedTest(msgspec.Struct, frozen=True, tag=True):
     answer_key: bytes = b""
     questions: bytes = b""
     warnings: tuple[str, ...] = ()
+    sheets_per_page: SheetsPerPage = 1
+    paper_count: int = 0
+    has_shuffled_options: bool = False
 
 
 class PrintJob(msgspec.Struct, frozen=True):
@@ -97,6 +109,7 @@ class PrintJob(msgspec.Struct, frozen=True):
     source: QuizKey | bytes
     instructions: str = ""
     locale: Locale = NO_LOCALE
+    school_locale: Locale = NO_LOCALE
 
 
 class PrintStep(msgspec.Struct, frozen=True, tag=True):
@@ -116,7 +129,7 @@ class PrintFailure(msgspec.Struct, frozen=True, tag=True):
 PrintResponse = PrintStep | PrintFailure | PrintedTest
 
 
-async def print_quiz(
+async def print_quiz(  # noqa: PLR0913
     title: str,
     options: PrintOptions,
     copies: Sequence[CopyToPrint],
@@ -125,17 +138,27 @@ async def print_quiz(
     *,
     instructions: str = "",
     locale: Locale = NO_LOCALE,
+    school_locale: Locale = NO_LOCALE,
 ) -> PrintedTest:
-    """Make the PDFs of a quiz on paper and its answer key, with labels in the user's language.
+    """Make the PDFs of a quiz on paper and its answer key.
 
     Each copy gets the questions that its seed draws, numbered from 1. Text-only items have no number.
     `instructions` is Markdown, and is printed above the first question. `locale` is the course's locale.
+    Labels are in the `printout_language`, and warnings and errors are in the user's language.
 
     Raises:
         PrintError: There are no copies, or too many copies or pages, or the subprocess exceeded its limits.
     """
     job = PrintJob(
-        _new_run_id(), current_language(), title, options, tuple(copies), key, instructions, locale
+        _new_run_id(),
+        current_language(),
+        title,
+        options,
+        tuple(copies),
+        key,
+        instructions,
+        locale,
+        school_locale,
     )
     return await _print(job, progress)
 
@@ -148,6 +171,7 @@ async def print_pdf(
     progress: PrintProgress | None = None,
     *,
     locale: Locale = NO_LOCALE,
+    school_locale: Locale = NO_LOCALE,
 ) -> PrintedTest:
     """Print the teacher's own PDF, with each page scaled to fit between the corner codes.
 
@@ -160,7 +184,9 @@ async def print_pdf(
             hint=_("Choose a smaller file."),
         )
     return await _print(
-        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), pdf, locale=locale),
+        PrintJob(
+            _new_run_id(), current_language(), title, options, tuple(copies), pdf, "", locale, school_locale
+        ),
         progress,
     )
 
@@ -170,7 +196,7 @@ def _new_run_id() -> str:
 
 
 async def _print(job: PrintJob, progress: PrintProgress | None) -> PrintedTest:
-    if not 1 <= len(job.copies) <= MAX_COPIES:
+    if not (1 <= len(job.copies) <= MAX_COPIES and 0 <= job.options.question_papers <= MAX_COPIES):
         raise PrintError(_("Print between 1 and {limit} copies at a time.").format(limit=MAX_COPIES))
     request = await asyncio.to_thread(msgspec.msgpack.encode, job)
     process = await asyncio.to_thread(LimitedProcess, "printpaper", PRINT_LIMITS)

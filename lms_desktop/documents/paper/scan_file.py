@@ -6,6 +6,7 @@ copy is written to disk.
 
 import hashlib
 import threading
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -58,7 +59,7 @@ class ScannedPage:
         image: A JPEG. If `PageReading.is_straightened`, it is exactly the printed page, at 150 dpi.
             Otherwise it is the whole scan, in about as many pixels.
         thumbnail: A JPEG of the same image, at most 320 pixels on each side.
-        digest: See `ScanFile.digest`.
+        digest: `ScanFile.digest`, or a value derived from it if the image shows several pages.
     """
 
     reading: PageReading
@@ -107,8 +108,10 @@ class ScanFile:
             self._file_hash = hashlib.sha256(self._data).digest()
         return hashlib.sha256(self._file_hash + index.to_bytes(4)).digest()
 
-    def read_page(self, index: int, layouts: Sequence[PrintLayout]) -> ScannedPage:
+    def read_page(self, index: int, layouts: Sequence[PrintLayout]) -> list[ScannedPage]:
         """Identify a 0-based page among the print runs in `layouts`, straighten it and read its bubbles.
+
+        The result has one entry, unless the image shows several pages (see `read_scanned_page`).
 
         A page that cannot be decoded, or that crashes the subprocess, is `PageProblem.UNREADABLE`. The next
         call starts a new subprocess.
@@ -118,12 +121,21 @@ class ScanFile:
         """
         with self._lock:
             try:
-                result = self._read(index, tuple(layouts))
+                results = self._read(index, tuple(layouts))
             except ResourceLimitError:
-                result = None
-        if result is None:
-            result = ReadPageResult(PageReading(None, PageProblem.UNREADABLE), b"", b"")
-        return ScannedPage(result.reading, result.image, result.thumbnail, self.digest(index))
+                results = None
+        results = results or [ReadPageResult(PageReading(None, PageProblem.UNREADABLE), b"", b"")]
+        pages = []
+        seen = Counter[str]()
+        for result in results:
+            digest = self.digest(index)
+            if len(results) > 1:
+                # A position in the list would change if a later import recognised more of the pages.
+                code = result.reading.code.text(0) if result.reading.code else ""
+                seen[code] += 1
+                digest = hashlib.sha256(digest + f"{code}/{seen[code]}".encode()).digest()
+            pages.append(ScannedPage(result.reading, result.image, result.thumbnail, digest))
+        return pages
 
     def close(self) -> None:
         """Stop the subprocess, and cancel a call in another thread."""
@@ -142,13 +154,13 @@ class ScanFile:
         opened: int | ScanProblem = self._call(OpenScanRequest(), int | ScanProblem)
         return opened
 
-    def _read(self, index: int, layouts: tuple[PrintLayout, ...]) -> ReadPageResult | None:
+    def _read(self, index: int, layouts: tuple[PrintLayout, ...]) -> list[ReadPageResult] | None:
         if self._process is None or not self._process.is_alive:
             self._start()
         if layouts != self._sent_layouts:
             self._call(UseLayoutsRequest(layouts), None)
             self._sent_layouts = layouts
-        result: ReadPageResult | None = self._call(ReadPageRequest(index), ReadPageResult | None)
+        result: list[ReadPageResult] | None = self._call(ReadPageRequest(index), list[ReadPageResult] | None)
         return result
 
     def _call(self, request: ScanRequest, response_type: Any) -> Any:

@@ -140,7 +140,11 @@ def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
     width, height = part.get_px_size()
     if not math.isclose(width / (right - left), height / (top - bottom), rel_tol=0.02):
         return None  # its pixels are not square
-    image: Image.Image = part.get_bitmap().to_pil()
+    try:
+        image: Image.Image = part.get_bitmap().to_pil()
+    except pypdfium2.PdfiumError:
+        # SANE's scanimage labels a greyscale JPEG as RGB, which PDFium refuses to decode.
+        image = open_image(bytes(part.get_data(decode_simple=True)), ("JPEG",))
     return image.convert("L" if image.mode == "L" else "RGB").rotate(-page.get_rotation(), expand=True)
 
 

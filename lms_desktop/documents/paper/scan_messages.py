@@ -27,7 +27,7 @@ class UseLayoutsRequest(msgspec.Struct, tag=True):
 
 
 class ReadPageRequest(msgspec.Struct, tag=True):
-    """Read one page. The response is a `ReadPageResult`."""
+    """Read one page of the file. The response has a `ReadPageResult` for each printed page on it."""
 
     index: int
 

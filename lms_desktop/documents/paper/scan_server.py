@@ -77,7 +77,7 @@ class ScanServer:
         self._scan = opened
         return opened.page_count
 
-    def _read(self, index: int) -> ReadPageResult:
+    def _read(self, index: int) -> list[ReadPageResult]:
         from lms_desktop.documents.paper.page_reader import read_scanned_page
 
         assert self._scan is not None

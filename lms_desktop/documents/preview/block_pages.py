@@ -63,7 +63,7 @@ def render_blocks(request: BlockPagesRequest) -> BlockPages:
 def _pages(request: BlockPagesRequest, writer: QPdfWriter, area: QSizeF) -> Iterator[tuple[_Page, str]]:
     """Yield each page and its printed number. Only one section is in memory at a time."""
     for section in request.sections:
-        pages = _paginate([_lay_out(html, writer, area) for html in section], area)
+        pages = _paginate(section, request.table_headings, writer, area)
         for number, page in enumerate(pages, 1):
             yield page, f"{number} / {len(pages)}" if len(request.sections) == 1 else ""
 
@@ -98,11 +98,14 @@ def _lay_out(html: str, writer: QPdfWriter, area: QSizeF) -> QTextDocument:
     return block
 
 
-def _paginate(blocks: list[QTextDocument], area: QSizeF) -> list[_Page]:
+def _paginate(blocks: list[str], headings: dict[str, str], writer: QPdfWriter, area: QSizeF) -> list[_Page]:
     """Return each page's blocks, with the part of the block that it shows and that part's top on the page."""
     pages: list[_Page] = [[]]
     top = 0.0
-    for block in blocks:
+    for html in blocks:
+        block = _lay_out(html, writer, area)
+        if html in headings and top + block.size().height() > area.height():
+            block = _lay_out(headings[html] + html, writer, area)
         height = block.size().height()
         if height > area.height():
             block.setPageSize(area)  # Qt now avoids breaking a page within a line.

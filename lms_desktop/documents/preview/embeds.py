@@ -100,6 +100,12 @@ async def shrink_image_file(data: bytes) -> bytes | None:
     return result
 
 
+async def make_logo_file(data: bytes, max_bytes: int) -> bytes | None:
+    """Convert an image to a small square JPEG file, or return None. Raises like `render_embed`."""
+    result: bytes | None = await _request(ShrinkImageRequest(data, max_bytes), bytes | None)
+    return result
+
+
 async def render_scan(data: bytes, max_side: int) -> ImageOutput | None:
     """Decode a scanned page's JPEG to at most `max_side` pixels each way, or return None.
 

@@ -6,7 +6,7 @@ import io
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-from PIL import ExifTags, Image
+from PIL import ExifTags, Image, ImageOps
 
 from lms_desktop.documents.images import FORMATS, count_image_pages, normalize_image
 from lms_desktop.documents.preview.content import ImageOutput, is_svg
@@ -26,6 +26,7 @@ from lms_desktop.documents.preview.svg import rasterize_svg
 if TYPE_CHECKING:
     from lms_desktop.documents.ocr import Tesseract
 
+LOGO_SIDE: Final = 240
 CACHE_PIXELS: Final = (
     4_000_000,
     16_000_000,
@@ -124,6 +125,19 @@ def shrink_image(data: bytes) -> bytes | None:
     except Exception:  # a malicious file can make a decoder raise anything
         return None
     return jpeg.getvalue()
+
+
+def make_logo(data: bytes, max_bytes: int) -> bytes | None:
+    """Return an image in the middle of a white square as a JPEG file, or None if that is impossible."""
+    shrunk = shrink_image(data)
+    if shrunk is None:
+        return None
+    image = open_image(shrunk, FORMATS)
+    if max(image.size) > LOGO_SIDE * min(image.size):
+        return None
+    jpeg = io.BytesIO()
+    ImageOps.pad(image, (LOGO_SIDE, LOGO_SIDE), color="white").save(jpeg, "JPEG", quality=80)
+    return jpeg.getvalue() if jpeg.tell() <= max_bytes else None
 
 
 def decode_scan(data: bytes, max_side: int) -> ImageOutput | None:

@@ -72,9 +72,13 @@ class EmbedRequest(msgspec.Struct, tag=True):
 
 
 class ShrinkImageRequest(msgspec.Struct, tag=True):
-    """Convert an image for use in course content. The response is a PNG or JPEG file, or None."""
+    """Convert an image for use in course content. The response is a PNG or JPEG file, or None.
+
+    Unless ``logo_bytes`` is 0, the result is instead a small square JPEG file of at most that size.
+    """
 
     data: bytes
+    logo_bytes: int = 0
 
 
 class DecodeScanRequest(msgspec.Struct, tag=True):
@@ -91,13 +95,17 @@ class ExportRequest(msgspec.Struct, tag=True):
 
 
 class BlockPagesRequest(msgspec.Struct, tag=True):
-    """Lay out blocks of Qt rich text as a PDF, without a file. The response is a `BlockPages`."""
+    """Lay out blocks of Qt rich text as a PDF, without a file. The response is a `BlockPages`.
+
+    ``table_headings`` gives, for a block that continues a table, what precedes it at the top of a page.
+    """
 
     title: str
     footer: str
     missing_font_footer: str
     sections: list[list[str]]
     is_right_to_left: bool
+    table_headings: dict[str, str] = {}
 
 
 class BlockPages(msgspec.Struct):

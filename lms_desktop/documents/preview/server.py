@@ -55,9 +55,13 @@ def main(preload_suffix: str = "") -> int:
         if isinstance(request, EmbedRequest):
             return _render_embed(request.embed)
         if isinstance(request, ShrinkImageRequest):
-            from lms_desktop.documents.preview.image_render import shrink_image
+            from lms_desktop.documents.preview.image_render import make_logo, shrink_image
 
-            return shrink_image(request.data)
+            return (
+                make_logo(request.data, request.logo_bytes)
+                if request.logo_bytes
+                else shrink_image(request.data)
+            )
         if isinstance(request, DecodeScanRequest):
             from lms_desktop.documents.preview.image_render import decode_scan
 

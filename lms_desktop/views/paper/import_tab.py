@@ -51,8 +51,8 @@ class ImportTab(QWidget):
             on_click=lambda: choose_folder(self, _("Choose a folder"), self._choose_one),
         )
         tips = _(
-            "Scan in greyscale at 150 to 300 dpi, or take one photo per page. Pages printed from this app "
-            "may be in any order. Keep other pages together by student."
+            "Scan in greyscale at 150 to 300 dpi, or take photos. Pages printed from this app may be in any "
+            "order. Keep photocopies and other pages in order, student by student."
         )
         self._chooser = wrap_layout(
             vbox(drop_zone, hbox(folder, None), label(tips, "muted", wrap=True), None)

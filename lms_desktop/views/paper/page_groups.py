@@ -7,7 +7,7 @@ from PySide6.QtGui import QImage
 
 from lms_desktop.assessment.paper.readings import PageProblem
 from lms_desktop.client.paper.pile import PilePage, StudentPages
-from lms_desktop.client.paper.review import PileReview
+from lms_desktop.client.paper.review import PileIssueKind, PileReview
 from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.paper.placements import UNASSIGNED
@@ -120,6 +120,10 @@ def group_pages(review: PileReview) -> list[PageGroup]:
 def _stack_group(stack: Sequence[PilePage], review: PileReview) -> PageGroup:
     copy = stack[0].copy
     title = _("Script") if copy is None else _("Copy {number}").format(number=copy.copy)
+    if stack[0].id in review.pile.photocopies:
+        title = _("Photocopy")
+    if review.stack_kind(stack) is PileIssueKind.BROKEN_SEQUENCE:
+        return PageGroup(title, _("Broken sequence"), "danger", _tiles(stack, review), is_stack=True)
     return PageGroup(title, _("No student"), "warning", _tiles(stack, review), is_stack=True)
 
 

@@ -18,7 +18,7 @@ from lms_desktop.views.paper.dialogs import SplitPagesDialog
 from lms_desktop.views.paper.editor import PileEditor
 from lms_desktop.views.paper.images import ScanImages
 from lms_desktop.views.paper.page_grid import PageGrid
-from lms_desktop.views.paper.page_groups import PageGroup, group_pages, student_names
+from lms_desktop.views.paper.page_groups import PageGroup, PageTile, group_pages, student_names
 from lms_desktop.views.paper.preview import ScanPreview
 from lms_desktop.views.paper.student_picker import StudentChoice, StudentPicker
 from lms_desktop.views.widgets.common import button, icon_button, make_splitter, vbox, wrap_layout
@@ -28,6 +28,7 @@ from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.screen_reader import announce
 
 _WITHOUT_CODES = (PageProblem.NO_CODE, PageProblem.BLANK)
+MAX_OTHER_PREVIEWS = 3
 
 
 class PagesTab(QWidget):
@@ -45,6 +46,10 @@ class PagesTab(QWidget):
         self._images = images
         self.grid = PageGrid(thumbnails)
         self.preview = ScanPreview("scripts.preview", images, thumbnails)
+        self.other_previews = [
+            ScanPreview(f"scripts.other_preview_{number}", images, thumbnails)
+            for number in range(MAX_OTHER_PREVIEWS)
+        ]
         self.picker = StudentPicker()
         self._commands: dict[str, tuple[QAction, QPushButton]] = {}
         for name, text, keys, icon_name, run in (
@@ -62,7 +67,7 @@ class PagesTab(QWidget):
             self._add_command(name, text, keys, icon_name, run)
         buttons = (control for _action, control in self._commands.values())
         self._tools = wrap_layout(FlowLayout(*buttons, align_left=True, gap=4))
-        panes = (self.grid, self.preview, self.picker)
+        panes = (self.grid, wrap_layout(vbox(self.preview, *self.other_previews, gap=4)), self.picker)
         body = make_splitter("scripts.panes", _("Pages"), *panes, sizes=(530, 540, 220), gap=12)
         self.setLayout(vbox(self._tools, body, margins=(0, 8, 0, 0), stretch=1))
         self.grid.selection_moved.connect(self._show_selection)
@@ -152,11 +157,25 @@ class PagesTab(QWidget):
             if following := self._next_stack(self.grid.selected):
                 self._images.request(following.tiles[0].image)
             self.preview.show_page(tile, "  ·  ".join((group.title, tile.caption, group.status)))
+        self._show_other_pages()
         self.picker.set_page_count(len(self._pages_to_assign))
         enabled = self._available_commands() if self._selected else {}
         for name, (action, control) in self._commands.items():
             action.setEnabled(enabled.get(name, False))
             control.setEnabled(enabled.get(name, False))
+
+    def _show_other_pages(self) -> None:
+        """Preview a photocopy's other pages too, because only the writing shows whose they are."""
+        tile = self.grid.current_tile
+        group = self.grid.current_group
+        others: tuple[PageTile, ...] = ()
+        if tile and group and group.is_stack and tile.id in self._editor.review.pile.photocopies:
+            position = group.page_ids.index(tile.id)
+            others = group.tiles[position + 1 :] + group.tiles[:position]
+        for index, preview in enumerate(self.other_previews):
+            other = others[index] if index < len(others) else None
+            preview.setVisible(other is not None)
+            preview.show_page(other, other.caption if other else "")
 
     def _available_commands(self) -> dict[str, bool]:
         pages = self._pile_pages(self._selected)

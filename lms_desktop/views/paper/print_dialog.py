@@ -14,6 +14,7 @@ from PySide6.QtGui import QPageSize
 from PySide6.QtWidgets import QProgressBar, QTabBar, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.assessment.paper.layout import MAX_COPIES
 from lms_desktop.client.coursework.printing import (
     PreparedRun,
     PrintChoices,
@@ -24,7 +25,14 @@ from lms_desktop.client.coursework.printing import (
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import safe_file_name, write_file
 from lms_desktop.client.paper.print_runs import load_print_runs
-from lms_desktop.documents.paper.printing import A4, LETTER, MAX_PDF_BYTES, PageSize, PrintOptions
+from lms_desktop.documents.paper.printing import (
+    A4,
+    LETTER,
+    MAX_PDF_BYTES,
+    PageSize,
+    PrintOptions,
+    SheetsPerPage,
+)
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.paper.print_runs_dialog import PrintRunsDialog
 from lms_desktop.views.screen.page import PageContext
@@ -46,8 +54,9 @@ DEFAULT_SPARES: Final = 2
 MAX_SPARES: Final = 200
 SETTLE_S: Final = 0.4
 """How long the choices must stay unchanged before the documents are made again."""
-PREVIEW_HEIGHT: Final = 480
-CHROME_HEIGHT: Final = 270  # pixels of the window that the preview cannot use
+PREVIEW_HEIGHT: Final = 430
+NOTE_LINES: Final = 3  # reserved, so that the buttons stay in place
+CHROME_HEIGHT: Final = 325  # pixels of the window that the preview cannot use
 _LETTER_TERRITORIES: Final = frozenset(
     ["BZ", "CA", "CL", "CO", "CR", "GT", "MX", "NI", "PA", "PH", "PR", "SV", "US", "VE"]
 )
@@ -66,10 +75,11 @@ def default_page_size(zone: str, locale: QLocale) -> PageSize:
 
 
 class _PrintDocument(NamedTuple):
-    """One PDF of a print run. `copies` counts the students' copies in it, and is 0 for other documents."""
+    """One PDF of a print run. `copies` counts the copies in it, and is 0 for the answer key."""
 
     name: str
     pdf: bytes
+    is_duplex: bool
     copies: int = 0
 
 
@@ -86,7 +96,8 @@ class _PrintForm(QWidget):
         count = len(source.expected)
         self._audience = DropDown("print_test.audience", _("Named copies"))
         self._audience.addItem(ngettext("All ({n} student)", "All ({n} students)", count).format(n=count))
-        self._audience.addItem(_("Selected students"))
+        self._audience.addItem(_("Selected students"), "selected")
+        self._audience.addItem(_("None (a master to photocopy)"), "master")
         self._students = PeoplePicker("print_test.students", _("Students"), _("No students to select."))
         self._students.set_choices(_list_choices(source))
         self._spares = named(SpinBox(maximum=MAX_SPARES), "print_test.spares", _("Spare copies"))
@@ -101,6 +112,17 @@ class _PrintForm(QWidget):
         self._answer_sheet = check_box("print_test.answer_sheet", _("Separate ans&wer sheet"))
         note = _("Everyone gets the same questions, on a question paper that you can collect and use again.")
         self._sheet_note = label(note, "small", wrap=True)
+        self._per_page = DropDown("print_test.per_page", _("Sheets per page"))
+        for per_page in get_args(SheetsPerPage):
+            self._per_page.addItem(str(per_page), per_page)
+        self._papers = named(SpinBox(maximum=MAX_COPIES), "print_test.papers", _("Question papers"))
+        self._papers.setValue(max(count, 1))
+        self._papers.setToolTip(_("Print one for each desk, or none if you have them from another class."))
+        amounts = (
+            form_field(_("Sheets per page"), self._per_page),
+            form_field(_("Question papers"), self._papers),
+        )
+        sheet_options = wrap_layout(hbox(*amounts, None, gap=12))
 
         sizes = form_field(_("Spare copies"), self._spares), form_field(_("Paper size"), self._page_size)
         self.setLayout(
@@ -108,6 +130,7 @@ class _PrintForm(QWidget):
                 own_test,
                 hbox(*sizes, None, gap=12),
                 vbox(self._duplex, self._answer_sheet, self._sheet_note, gap=2),
+                sheet_options,
                 form_field(_("Named copies"), self._audience),
                 self._students,
                 gap=12,
@@ -116,8 +139,15 @@ class _PrintForm(QWidget):
         own_test.setVisible(source.questions is None)
         self._answer_sheet.setVisible(source.questions is not None)
         self._students.hide()
+        sheet_options.hide()
+        self._answer_sheet.toggled.connect(sheet_options.setVisible)
         self._sheet_note.setVisible(source.questions is not None)
-        self._audience.currentIndexChanged.connect(lambda index: self._students.setVisible(index > 0))
+        for signal in (
+            self._audience.currentIndexChanged,
+            self._answer_sheet.toggled,
+            self._per_page.currentIndexChanged,
+        ):
+            signal.connect(lambda _value: self._show_audience())
         for signal in (
             self._audience.currentIndexChanged,
             self._students.changed,
@@ -125,19 +155,32 @@ class _PrintForm(QWidget):
             self._page_size.currentIndexChanged,
             self._duplex.toggled,
             self._answer_sheet.toggled,
+            self._per_page.currentIndexChanged,
+            self._papers.valueChanged,
         ):
             signal.connect(lambda *_arguments: on_change())
 
+    def _show_audience(self) -> None:
+        audience = self._audience.currentData()
+        self._students.setVisible(audience == "selected")
+        if audience == "master":  # A master is one spare copy, or a full page of spare answer sheets.
+            self._spares.setValue(self._per_page.currentData() if self._answer_sheet.isChecked() else 1)
+
+    def _named_students(self) -> tuple[int, ...]:
+        audience = self._audience.currentData()
+        if audience == "master":
+            return ()
+        return tuple(self._students.selected_people() if audience == "selected" else self._source.expected)
+
     def value(self, pdf: bytes) -> PrintChoices:
-        students = (
-            self._students.selected_people() if self._audience.currentIndex() else self._source.expected
-        )
         options = PrintOptions(
             page_size=cast(PageSize, self._page_size.currentText()),
             duplex=self._duplex.isChecked(),
             answer_sheet=self._answer_sheet.isChecked(),
+            sheets_per_page=self._per_page.currentData(),
+            question_papers=self._papers.value(),
         )
-        return PrintChoices(students, self._spares.value(), options, pdf)
+        return PrintChoices(self._named_students(), self._spares.value(), options, pdf)
 
 
 class PrintTestDialog(Dialog):
@@ -157,7 +200,9 @@ class PrintTestDialog(Dialog):
         self._documents = named(QTabBar(), "print_test.document", _("Document"))
         self._documents.currentChanged.connect(self._on_document_chosen)
         self._sheets = label("", "strong")
+        self._notes = label("", "small", wrap=True)
         self.viewer = PdfViewer("print_test.preview")
+        self._notes.setMinimumHeight(NOTE_LINES * self._notes.fontMetrics().lineSpacing())
         self.viewer.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - CHROME_HEIGHT))
         self._save = button(_("&Save as PDF ..."), "print_test.save", on_click=self._choose_destination)
         self.footer.insertWidget(self.footer.indexOf(self.submit_button), self._save)
@@ -167,7 +212,7 @@ class PrintTestDialog(Dialog):
         self._status = label("", "muted", wrap=True)
         self.footer.insertWidget(0, wrap_layout(hbox(self._progress, self._status)), 3)
 
-        preview = vbox(hbox(self._documents, None, self._sheets, gap=12), self.viewer, stretch=1)
+        preview = vbox(hbox(self._documents, None, self._sheets, gap=12), self.viewer, self._notes, stretch=1)
         choices = vbox(self._form_fields, self._warnings, None, hbox(self._runs, None), gap=12)
         columns = hbox(choices, preview, gap=24)
         columns.setStretch(0, 1)
@@ -210,6 +255,7 @@ class PrintTestDialog(Dialog):
         self._set_ready(False)
         self._show_tabs(_name_documents(self._form_fields.value(self._pdf).options, self._source))
         self._sheets.clear()
+        self._notes.clear()
         self._status.clear()
         self.error_banner.set_message("")
         self._warnings.set_message(_find_warning(self._source), "warning")
@@ -233,6 +279,7 @@ class PrintTestDialog(Dialog):
         self._show_progress(0, 0)
         warnings = (_find_warning(self._source), *self.run.printed.warnings)
         self._warnings.set_message("\n".join(filter(None, warnings)), "warning")
+        self._notes.setText(" ".join(_list_notes(self.run)))
         await self._preview(self.run, self._document)
 
     def _show_tabs(self, names: Sequence[str]) -> None:
@@ -272,7 +319,7 @@ class PrintTestDialog(Dialog):
         self._set_ready(False)
         await self.viewer.open_bytes(document.pdf)
         pages = self.viewer.pages
-        sheets = -(-pages // 2) if run.options.duplex else pages
+        sheets = -(-pages // 2) if document.is_duplex else pages
         parts = [ngettext("{n} sheet", "{n} sheets", sheets).format(n=sheets)]
         if document.copies:
             parts.insert(0, ngettext("{n} copy", "{n} copies", document.copies).format(n=document.copies))
@@ -309,7 +356,7 @@ class PrintTestDialog(Dialog):
     async def _print(self, run: PreparedRun, document: _PrintDocument) -> None:
         await self._store(run)
         size = QPageSize(QPageSize.PageSizeId[run.options.page_size])
-        exact = ExactPrint(size, run.options.duplex, self._show_printing)
+        exact = ExactPrint(size, document.is_duplex, self._show_printing)
         title = self._title_of(document)
         await print_pdf(self, document.pdf, title, tasks=self.tasks, messages=self.messages, exact=exact)
 
@@ -351,6 +398,8 @@ def _list_choices(source: PrintSource) -> list[PersonChoice]:
 def _name_documents(options: PrintOptions, source: PrintSource) -> list[str]:
     if source.questions is None:
         return [_("Students' copies")]
+    if options.answer_sheet and not options.question_papers:
+        return [_("Answer sheets"), _("Answer key")]
     if options.answer_sheet:
         return [_("Answer sheets"), _("Question paper"), _("Answer key")]
     return [_("Students' copies"), _("Answer key")]
@@ -358,12 +407,39 @@ def _name_documents(options: PrintOptions, source: PrintSource) -> list[str]:
 
 def _list_documents(run: PreparedRun) -> list[_PrintDocument]:
     printed = run.printed
-    first, *others = _name_documents(run.options, run.source)
-    pdfs = filter(None, (printed.questions, printed.answer_key))
-    return [
-        _PrintDocument(first, printed.copies, len(run.students)),
-        *(_PrintDocument(name, pdf) for name, pdf in zip(others, pdfs, strict=True)),
-    ]
+    names = _name_documents(run.options, run.source)
+    is_duplex = run.options.duplex
+    is_cut = printed.sheets_per_page > 1
+    documents = [_PrintDocument(names[0], printed.copies, is_duplex and not is_cut, len(run.students))]
+    if printed.questions:
+        documents.append(_PrintDocument(names[1], printed.questions, is_duplex, run.options.question_papers))
+    if printed.answer_key:
+        documents.append(_PrintDocument(names[-1], printed.answer_key, is_duplex))
+    return documents
+
+
+def _list_notes(run: PreparedRun) -> list[str]:
+    printed = run.printed
+    notes = []
+    if printed.questions:
+        total = ngettext(
+            "Answer sheets and question papers take {n} sheet in all.",
+            "Answer sheets and question papers take {n} sheets in all.",
+            printed.paper_count,
+        )
+        notes.append(total.format(n=printed.paper_count))
+    if run.options.answer_sheet and printed.sheets_per_page < run.options.sheets_per_page:
+        notes.append(_("The answers need more room, so there are fewer sheets per page than you chose."))
+    if printed.sheets_per_page > 1:
+        notes.append(_("Print the answer sheets single-sided, and cut along the dashed lines."))
+    if printed.has_shuffled_options:
+        notes.append(
+            _(
+                "Options are shuffled, even “All of the above”. To keep their order, unpublish the quiz and "
+                "turn off “Shuffle options”, or a question's “Options may be shuffled”."
+            )
+        )
+    return notes
 
 
 def _find_warning(source: PrintSource) -> str:

@@ -32,6 +32,19 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 _Kind = PileIssueKind
 _ISSUE_TEXTS = {
+    _Kind.BROKEN_SEQUENCE: (
+        N_("Broken page sequence"),
+        N_(
+            "A page of this photocopy is missing or out of order. Compare the names and handwriting on its "
+            "pages, and on the scripts before and after it."
+        ),
+    ),
+    _Kind.PHOTOCOPY: (
+        N_("Photocopy"),
+        N_(
+            "These pages were scanned in a row. Check that one student wrote them all, and assign the script."
+        ),
+    ),
     _Kind.UNASSIGNED: (N_("No student"), N_("Read the name on the first page, and assign the script.")),
     _Kind.SPARE: (N_("Spare copy"), N_("Read the name on the first page, and assign the script.")),
     _Kind.UNKNOWN: (
@@ -40,7 +53,7 @@ _ISSUE_TEXTS = {
     ),
     _Kind.SEVERAL_PAGES: (
         N_("Several pages in one"),
-        N_("This image shows more than one page. Scan them one at a time, and discard this one."),
+        N_("These pages overlap or lack corner codes. Scan them one at a time, and discard this image."),
     ),
     _Kind.OTHER_TEST: (
         N_("Another test"),
@@ -62,12 +75,14 @@ _ISSUE_TEXTS = {
     _Kind.ABSENT: (N_("Absent"), N_("This student was marked absent.")),
 }
 _REMEDIES = {
+    _Kind.BROKEN_SEQUENCE: ("assign", "rescan", "discard"),
+    _Kind.PHOTOCOPY: ("assign", "discard"),
     _Kind.UNASSIGNED: ("assign", "discard"),
     _Kind.SPARE: ("assign", "discard"),
     _Kind.UNKNOWN: ("identify", "attach", "discard"),
     _Kind.SEVERAL_PAGES: ("rescan", "attach", "discard"),
     _Kind.OTHER_TEST: ("discard", "attach"),
-    _Kind.REPEATED: ("keep_left", "keep_right", "show"),
+    _Kind.REPEATED: ("keep_left", "keep_right", "photocopies", "show"),
     _Kind.OTHER_COPY: ("assign", "attach", "discard"),
     _Kind.TOO_LONG: ("show",),
     _Kind.ABSENT_WITH_PAGES: ("present", "assign"),
@@ -169,8 +184,8 @@ class ReviewTab(QWidget):
 
     def _advise(self, issue: PileIssue) -> str:
         advice = [_(_ISSUE_TEXTS[issue.kind][1])]
-        if issue.kind is _Kind.REPEATED and not issue.is_open:
-            advice.append(_("Unless you choose, Confirm keeps the newer one."))
+        if issue.kind is _Kind.REPEATED:
+            advice.append(_("If the handwriting differs, choose Sort as photocopies."))
         if issue.kind is _Kind.UNKNOWN and (name := self._name_before(issue.pages[0])):
             advice.append(_("The page before it in the file belongs to {name}.").format(name=name))
         if issue.student in self._editor.review.released:
@@ -236,6 +251,7 @@ class ReviewTab(QWidget):
             "attach": _Remedy(_("Attach to a student ..."), partial(self._attach, issue)),
             "keep_left": _Remedy(_("Keep the older scan"), partial(self._keep, issue, -2, -1)),
             "keep_right": _Remedy(_("Keep the newer scan"), partial(self._keep, issue, -1, -2)),
+            "photocopies": _Remedy(_("Sort as photocopies"), partial(self._separate_photocopies, issue)),
             "absent": _Remedy(_("Mark absent"), partial(editor.mark_absent, students)),
             "present": _Remedy(_("Mark present"), partial(editor.mark_absent, students, is_absent=False)),
         }
@@ -284,6 +300,14 @@ class ReviewTab(QWidget):
         dialog = AttachPagesDialog(self, self._messages, self._editor, issue.page_ids, self._preview(issue))
         dialog.student.setCurrentIndex(max(dialog.student.findData(issue.student), 0))
         dialog.open()
+
+    def _separate_photocopies(self, issue: PileIssue) -> None:
+        student = self._editor.review.pile.students[issue.student]
+        pages = [
+            page.id for page in (*student.pages, *student.older_scans) if page.copy == issue.pages[0].copy
+        ]
+        change = partial(arranging.separate_photocopies, pages=pages)
+        self._editor.edit_pages(pages, change, _("The photocopies are ready to assign"))
 
     def _keep(self, issue: PileIssue, kept: int, other: int) -> None:
         """Keep one of two scans of the same page, and discard the other.

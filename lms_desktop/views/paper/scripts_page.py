@@ -48,8 +48,9 @@ from lms_desktop.views.widgets.notifications import ToastAction
 THUMBNAIL_SIDE = 184  # pixels, enough at 200% scale
 THUMBNAILS_KEPT = 500
 PREVIEW_SIDE = 1_800
-PREVIEWS_KEPT = 6
+PREVIEWS_KEPT = 9
 
+MIN_HEIGHT = 600  # In a short window, the page scrolls rather than shrink the scans.
 _STAGES = (N_("1. Print"), N_("2. Import"), N_("3. Sort"), N_("4. Grade"))
 _STAGE_OF_STEP = {
     PaperStep.PRINT: 0,
@@ -134,6 +135,7 @@ class ScriptsPage(Page):
             margins=(24, 12, 24, 8),
             stretch=2,
         )
+        self.setMinimumHeight(MIN_HEIGHT)
         self.set_content(ContentWithNotices(wrap_layout(content), self._outdated, self._notice))
         self.setAcceptDrops(True)
         if self._job is not None:
@@ -174,6 +176,10 @@ class ScriptsPage(Page):
     @property
     def _is_importing(self) -> bool:
         return self._job is not None and self._job.is_running
+
+    @property
+    def help_key(self) -> str:
+        return "" if self.tabs.currentWidget() is self.imports else "scripts.pages"
 
     async def load(self) -> None:
         if not self.is_loaded:

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from lms_desktop.assessment.paper.layout import Box, PageCode, PrintedCopy, PrintedPage, PrintLayout
-from lms_desktop.assessment.paper.sorting import CopyId, sort_scans
+from lms_desktop.assessment.paper.sorting import CopyId, sort_scans, split_photocopies
 
 RUN = "AAAAAAAAAA"
 LATER_RUN = "BBBBBBBBBB"
@@ -55,3 +55,21 @@ def test_code_names_its_page_and_corner() -> None:
 @pytest.mark.parametrize("text", ["", "https://example.org", f"{RUN}000010", f"{RUN}001000", f"{RUN}001014"])
 def test_other_qr_codes_name_no_page(text: str) -> None:
     assert PageCode.parse(text) is None
+
+
+@pytest.mark.parametrize(
+    ("scanned", "expected"),
+    [
+        pytest.param("1 2 1 2 1 2", "12 12 12", id="complete"),
+        pytest.param("1 2 2 1 2 1 2", "12 2 12 12", id="a first page is missing"),
+        pytest.param("1 2 3 1 3 1 2 3", "123 13 123", id="a middle page is missing"),
+        pytest.param("2 1 2 1 2 1", "21 21 21", id="last page first"),
+        pytest.param("41 23 23 41 23", "4123 23 4123", id="booklets with a side missing"),
+        pytest.param("12 31 23", "123 123", id="two at a time"),
+        pytest.param("1111", "1 1 1 1", id="small sheets"),
+    ],
+)
+def test_photocopies_are_stacked_in_scanned_order(scanned: str, expected: str) -> None:
+    numbers = scanned.replace(" ", "")
+    stacks = split_photocopies([list(map(int, image)) for image in scanned.split()], int(max(numbers)))
+    assert ["".join(numbers[index] for index in stack) for stack in stacks] == expected.split()

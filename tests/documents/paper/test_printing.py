@@ -31,17 +31,20 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.documents.paper.printing import (
     CopyToPrint,
+    PageSize,
     PrintedTest,
     PrintError,
     PrintOptions,
+    SheetsPerPage,
     print_pdf,
     print_quiz,
 )
 from lms_desktop.documents.paper.scan_file import ScanFile
 from lms_desktop.i18n import set_language
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.locales import get_locale
 from lms_desktop.wire import decode, encode
-from tests.support.paper import Mark, render_pages, scanner_pdf, write_copies
+from tests.support.paper import Mark, cut_up, render_pages, scanner_pdf, write_copies
 from tests.support.polling import until
 from tests.support.quiz_items import ITEMS, sample_quiz
 
@@ -118,7 +121,7 @@ def within(ink: np.ndarray, box: Box, margin: float = 0) -> np.ndarray:
     return ink[top:bottom, left:right]
 
 
-def assert_rings_match(page: PrintedPage, ink: np.ndarray) -> None:
+def assert_rings_match(page: PrintedPage, ink: np.ndarray, spacing: float = 8 * MM) -> None:
     """Around each stored centre there is a ring of the stored radius, and no other ink within 2 mm of it."""
     rows, columns = np.nonzero(ink)
     for group in page.bubbles:
@@ -135,7 +138,7 @@ def assert_rings_match(page: PrintedPage, ink: np.ndarray) -> None:
             assert group.crop.left + group.radius < x < group.crop.left + group.crop.width - group.radius
             assert group.crop.top + group.radius < y < group.crop.top + group.crop.height - group.radius
     centres = [centre for group in page.bubbles for centre in group.centres]
-    assert all(math.dist(*pair) >= 8 * MM for pair in combinations(centres, 2))
+    assert all(math.dist(*pair) >= spacing for pair in combinations(centres, 2))
 
 
 def assert_codes_match(test: PrintedTest) -> None:
@@ -249,7 +252,7 @@ def test_the_reader_reads_what_was_marked(every_type: PrintedTest) -> None:
     with closing(ScanFile(scanner_pdf([page.image for page in written]), "scan.pdf")) as scan:
         assert scan.open() == len(written)
         for index, page in enumerate(written):
-            reading = scan.read_page(index, [every_type.layout]).reading
+            reading = scan.read_page(index, [every_type.layout])[0].reading
             assert reading.code == page.code
             assert tuple(bubbles.marked for bubbles in reading.bubbles) == page.intended
 
@@ -525,6 +528,56 @@ def test_the_reader_reads_a_right_to_left_page(answer_sheet: bool) -> None:
     (page,) = write_copies(test.copies, test.layout, 1, habit=Mark.FILLED)
     with closing(ScanFile(scanner_pdf([page.image]), "scan.pdf")) as scan:
         scan.open()
-        reading = scan.read_page(0, [test.layout]).reading
+        reading = scan.read_page(0, [test.layout])[0].reading
     assert reading.code == page.code
     assert tuple(bubbles.marked for bubbles in reading.bubbles) == page.intended
+
+
+def test_labels_are_in_the_courses_language_and_problems_in_the_users() -> None:
+    french = get_locale("fr_FR")
+    key = quiz_of(choice("Lequel ? ![](absent.png)"))
+    test = asyncio.run(print_quiz("Sciences", PrintOptions(), COPIES, key, locale=french))
+    assert "Nom :" in page_texts(test.copies)[0]
+    assert "cannot be printed" in test.warnings[0]
+    with pytest.raises(PrintError, match="damaged"):
+        asyncio.run(print_pdf("Sciences", PrintOptions(), COPIES, b"", locale=french))
+
+
+@pytest.mark.parametrize(("size", "locale"), [("A4", "en_KE"), ("Letter", "ar_EG")])
+def test_twenty_answers_of_forty_students_fit_on_ten_sides(size: PageSize, locale: str) -> None:
+    key = quiz_of(*(choice(f"Question {index}?", *"vwxyz") for index in range(20)))
+    settings = PrintOptions(size, duplex=True, answer_sheet=True, sheets_per_page=4, question_papers=0)
+    copies = [CopyToPrint("Maria da Conceição " * 5 + "Zulu")] * 40
+    test = asyncio.run(print_quiz("Science", settings, copies, key, locale=get_locale(locale)))
+    assert [text.count("Zulu") for text in page_texts(test.copies)] == [4] * 10
+    assert test.paper_count == 10
+    image = next(render_pages(test.copies, DPI))
+    ink = np.asarray(image) < 200
+    margin = DPI // 4
+    assert ink[margin:-margin, margin:-margin].sum() == ink.sum()
+    assert_rings_match(all_pages(test)[3], np.asarray(cut_up(image, 4)[3]) < 128, spacing=7 * MM)
+
+
+@pytest.mark.parametrize(("questions", "allowed", "used"), [(5, 2, 2), (40, 4, 2), (60, 4, 1)])
+def test_answer_sheets_grow_until_the_answers_fit(questions: int, allowed: SheetsPerPage, used: int) -> None:
+    key = quiz_of(*(choice(f"Question {index}?") for index in range(questions)))
+    test = printed(key, PrintOptions(answer_sheet=True, sheets_per_page=allowed))
+    assert test.sheets_per_page == used
+    assert [len(page.bubbles) for page in all_pages(test)] == [questions] * 2
+    assert {group.is_unlettered for group in all_pages(test)[0].bubbles} == {used > 1}
+
+
+def test_each_question_paper_starts_on_a_new_sheet() -> None:
+    settings = PrintOptions(duplex=True, answer_sheet=True, sheets_per_page=4, question_papers=3)
+    test = printed(quiz_of(choice("Which?")), settings)
+    assert ["Which?" in text for text in page_texts(test.questions)] == [True, False, True, False, True]
+    assert test.paper_count == 4
+    assert test.has_shuffled_options
+
+
+def test_options_that_the_importer_lettered_get_one_letter() -> None:
+    (question,) = read_questions(b"Which conducts? {~Copper ~Iron =Both A and B}")
+    assert question.item is not None
+    test = printed(quiz_of(question.item))
+    assert "A Copper B Iron C Both A and B" in page_texts(test.copies)[0]
+    assert not test.has_shuffled_options

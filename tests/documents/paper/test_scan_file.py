@@ -31,9 +31,11 @@ from tests.support.paper import (
     fax_file,
     image_file,
     photograph,
+    print_bubble_test,
     scan,
     scanner_pdf,
     show_through,
+    side_by_side,
     tear_corners,
     write_copies,
 )
@@ -65,7 +67,7 @@ def pages(question_paper: PrintedTest) -> list[WrittenPage]:
 
 def read(data: bytes, *layouts: PrintLayout) -> list[ScannedPage]:
     with closing(ScanFile(data, "scan")) as file:
-        return [file.read_page(index, layouts) for index in range(file.open())]
+        return [page for index in range(file.open()) for page in file.read_page(index, layouts)]
 
 
 def problems(scanned: Sequence[ScannedPage]) -> list[PageProblem]:
@@ -193,17 +195,15 @@ def test_a_photo_with_too_few_codes_is_turned_upright_but_kept_whole(
 def test_pages_that_are_not_identified_say_why_and_keep_their_images(
     pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
 ) -> None:
-    def beside(first: Image.Image, second: Image.Image) -> Image.Image:
-        return Image.fromarray(np.hstack([np.asarray(first), np.asarray(second)]))
-
+    torn = [tear_corners(page.image, 0, 1, 2) for page in pages]
     blank = Image.new("L", A4, 255)
     faint = blank.copy()
     Pen(rng).scribble(faint, layout.copies[0].pages[0], Box(2_000, 3_000, 600, 300), darkness=0.15)
     dusty = blank.copy()
     ImageDraw.Draw(dusty).circle((500, 500), 1.5, 0)
     expected = [
-        (beside(pages[0].image, pages[1].image), PageProblem.SEVERAL_PAGES),
-        (beside(pages[0].image, pages[0].image), PageProblem.SEVERAL_PAGES),
+        (side_by_side(torn), PageProblem.SEVERAL_PAGES),
+        (side_by_side([torn[0], torn[0]]), PageProblem.SEVERAL_PAGES),
         (tear_corners(pages[0].image, 0, 1, 2, 3), PageProblem.NO_CODE),
         (faint, PageProblem.NO_CODE),
         (show_through(blank, pages[0].image, strength=0.25), PageProblem.NO_CODE),
@@ -231,7 +231,7 @@ def test_a_page_belongs_only_to_a_run_that_printed_it(pages: list[WrittenPage], 
     shorter = replace(layout, copies=layout.copies[:1])
     with closing(ScanFile(image_file(pages[1].image, "PNG"), "page.png")) as file:
         file.open()
-        scanned = [file.read_page(0, layouts) for layouts in ([other], [other, layout], [shorter], [])]
+        scanned = [file.read_page(0, layouts)[0] for layouts in ([other], [other, layout], [shorter], [])]
     assert [page.reading.code for page in scanned] == [None, pages[1].code, None, None]
     assert scanned[0].reading.problem == PageProblem.OTHER_TEST
 
@@ -329,7 +329,7 @@ def test_closing_cancels_reading_in_another_thread() -> None:
 
     def read_until_cancelled() -> None:
         while True:
-            assert file.read_page(0, []).image
+            assert file.read_page(0, [])[0].image
 
     with ThreadPoolExecutor() as pool:
         reading = pool.submit(read_until_cancelled)
@@ -346,7 +346,7 @@ def test_a_thousand_pages_are_read_in_order_from_a_file_of_several_parts() -> No
     writer.write(output := io.BytesIO())
     with closing(ScanFile(output.getvalue(), "year.pdf")) as file:
         assert file.open() == 1_000
-        sizes = [decode(file.read_page(index, []).image).size for index in range(940, 1_000)]
+        sizes = [decode(file.read_page(index, [])[0].image).size for index in range(940, 1_000)]
     assert sizes == [(60, 80)] * 59 + [(80, 60)]
 
 
@@ -365,3 +365,87 @@ def test_a_damaged_image_is_reported_and_the_next_one_is_shown() -> None:
     with pytest.raises(UserFacingError, match="cannot be shown"):
         compose_pdf([PageImage(b"not a JPEG")])
     assert compose_pdf([PageImage(image_file(Image.new("L", A4)))]).startswith(b"%PDF")
+
+
+def test_a_grey_jpeg_that_is_labelled_rgb_is_read(pages: list[WrittenPage], layout: PrintLayout) -> None:
+    """SANE's scanimage writes these."""
+    (scanned,) = read(scanner_pdf([pages[0].image]).replace(b"/DeviceGray", b"/DeviceRGB "), layout)
+    assert_read(scanned, pages[0])
+
+
+@pytest.mark.parametrize("order", [(1, 0), (0, 0)], ids=["two copies", "photocopies"])
+def test_each_page_of_a_spread_is_read_in_order(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, order: tuple[int, int]
+) -> None:
+    spread = side_by_side([pages[index].image for index in order])
+    scanned = read(image_file(scan(spread, rng).rotate(90, expand=True)), layout)
+    for result, index in zip(scanned, order, strict=True):
+        assert_read(result, pages[index])
+    assert scanned[0].digest != scanned[1].digest
+
+
+def test_what_is_beside_a_page_is_kept_unless_it_is_blank(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
+) -> None:
+    blank = Image.new("L", A4, 255)
+    written = blank.copy()
+    Pen(rng).scribble(written, layout.copies[0].pages[0], Box(2_000, 3_000, 900, 300))
+    spreads = [scan(side_by_side([other, pages[0].image]), rng) for other in (blank, written, pages[1].image)]
+    scanned = read(scanner_pdf(spreads), replace(layout, copies=layout.copies[:1]))
+    assert [problem.name for problem in problems(scanned)] == [
+        "NONE",
+        "NONE",
+        "NO_CODE",
+        "NONE",
+        "OTHER_TEST",
+    ]
+    rest = np.asarray(decode(scanned[2].image))
+    assert rest[:, rest.shape[1] // 2 :].min() > 180 > rest.min()
+
+
+@pytest.fixture(scope="module")
+def small_sheets() -> PrintedTest:
+    return print_bubble_test(20, copies=4, answer_sheet=True, sheets_per_page=4)
+
+
+@pytest.mark.parametrize(
+    ("order", "device"), [((0, 1, 2, 3), photograph), ((1, 1, 1, 1), photograph), ((2, 0, 3), scan)]
+)
+def test_small_sheets_are_read_together(
+    small_sheets: PrintedTest, rng: random.Random, order: tuple[int, ...], device: Callable[..., Image.Image]
+) -> None:
+    sheets = write_copies(small_sheets.copies, small_sheets.layout, 1, habit=Mark.FILLED)
+    glass = side_by_side([sheets[index].image for index in order])
+    for scanned, index in zip(read(image_file(device(glass, rng)), small_sheets.layout), order, strict=True):
+        assert scanned.reading.code == sheets[index].code
+        assert tuple(bubble.marked for bubble in scanned.reading.bubbles) == sheets[index].intended
+
+
+@pytest.mark.parametrize(("overlap", "first_problem"), [(15, "NONE"), (250, "SEVERAL_PAGES")])
+def test_a_crookedly_cut_sheet_shows_nothing_of_its_neighbour(
+    small_sheets: PrintedTest, overlap: int, first_problem: str
+) -> None:
+    """The neighbour is on yellow paper, and takes the place of the part that was cut off."""
+    own, other, *_rest = write_copies(small_sheets.copies, small_sheets.layout, 1)
+    yellow = ImageOps.colorize(other.image, "black", "yellow").convert("RGBA")
+    crooked = yellow.rotate(1.2, Image.Resampling.BILINEAR, expand=True)
+    glass = Image.new("RGB", (1300, 900), "white")
+    glass.paste(own.image)
+    glass.paste(crooked, (own.image.width - overlap, 0), crooked)
+    scanned = read(image_file(glass, "PNG"), small_sheets.layout)
+    (page,) = [page for page in scanned if page.reading.code != other.code]
+    assert page.reading.problem.name == first_problem
+    red, _green, blue = np.asarray(decode(page.image), int).T
+    assert (red - blue).max() < 30
+
+
+@pytest.mark.parametrize("torn", [(0, 1, 2, 3), (0, 2)], ids=["no codes", "another test"])
+def test_a_sheet_under_an_unknown_neighbour_goes_to_review(
+    small_sheets: PrintedTest, torn: tuple[int, ...]
+) -> None:
+    own, other, *_rest = write_copies(small_sheets.copies, small_sheets.layout, 1)
+    glass = Image.new("L", (1300, 900), "white")
+    glass.paste(own.image)
+    glass.paste(tear_corners(other.image, *torn), (own.image.width - 150, 0))
+    layout = replace(small_sheets.layout, copies=small_sheets.layout.copies[:1])
+    assert problems(read(image_file(glass, "PNG"), layout)) == [PageProblem.SEVERAL_PAGES]

@@ -12,12 +12,14 @@ from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import ScanImportReport, ScanProgress, import_scans
 from lms_desktop.client.paper.pile import Pile
+from lms_desktop.client.paper.print_runs import save_print_run
 from lms_desktop.client.records import read_blob
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import list_records
 from tests.e2e.paper.room import PaperRoom
 from tests.support.async_tests import async_test
+from tests.support.paper import print_bubble_test
 from tests.support.scripts import page_jpeg
 
 
@@ -115,3 +117,24 @@ async def test_an_interrupted_import_continues_without_duplicates(room: PaperRoo
     assert unassigned_sources(pile) == [("scan.pdf", 2), ("new.pdf", 3), ("new.pdf", 4), ("new.pdf", 5)]
     assert [page.id for page in pile.discarded] == [second]
     assert await room.scripts() == {room.mia: [first]}
+
+
+@async_test
+async def test_each_sheet_of_a_shared_scan_is_imported_once(room: PaperRoom, tmp_path: Path) -> None:
+    test = await asyncio.to_thread(print_bubble_test, 4, 2, answer_sheet=True, sheets_per_page=4)
+    students = (room.mia, room.yusuf)
+    await save_print_run(
+        room.teacher, test.layout, course=room.course, assignment=room.assignment, students=students
+    )
+    scan = tmp_path / "scan.pdf"
+    scan.write_bytes(test.copies)
+    assert (await import_files(room, scan)).added == 2
+    pile = await room.pile()
+    (page,) = pile.students[room.yusuf].pages
+    pile = await arranging.discard_pages(room.teacher, pile, [page.id])
+    await arranging.delete_pages(room.teacher, pile, [page.id])
+
+    report = await import_files(room, scan)
+    assert (report.added, report.known) == (1, 1)
+    pile = await room.pile()
+    assert [len(pile.students[student].pages) for student in students] == [1, 1]

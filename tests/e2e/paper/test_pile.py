@@ -151,6 +151,7 @@ async def test_a_rescan_waits_for_release_and_a_misassigned_page_is_withdrawn(
     other_marks = replace(read_as(2, 1), bubbles=(other,))
     pile, _pages = await room.scan(other_marks, file="photocopy.jpg")
     assert pile.students[room.yusuf].is_blocked
+    pile = await arranging.choose_scan(teacher, pile, rescan)
     pile = await arranging.confirm_scripts(teacher, pile)
     assert (await room.scripts())[room.mia] == [mia_1, rescan]
     assert pile.students[room.mia].is_confirmed
@@ -173,6 +174,8 @@ async def test_emptying_a_script_withdraws_the_released_version(room: PaperRoom)
     await room.confirm_both()
     await room.release()
     pile, rescans = await room.scan(read_as(1, 1), read_as(1, 2), file="rescan.pdf")
+    for rescan in rescans:
+        pile = await arranging.choose_scan(teacher, pile, rescan)
     pile = await arranging.confirm_scripts(teacher, pile)
     assert await room.seen_by(mia) is not None
     await arranging.unassign_pages(teacher, pile, rescans)
@@ -200,7 +203,7 @@ async def test_two_teachers_neither_lose_nor_duplicate_a_page(room: PaperRoom) -
 
 
 @async_test
-async def test_a_stale_confirmation_keeps_a_colleagues_choice(room: PaperRoom) -> None:
+async def test_a_stale_choice_of_scan_keeps_a_colleagues_choice(room: PaperRoom) -> None:
     colleague = await room.add_colleague()
     await room.print()
     await room.scan(read_as(1, 1), read_as(1, 2))
@@ -208,7 +211,7 @@ async def test_a_stale_confirmation_keeps_a_colleagues_choice(room: PaperRoom) -
     original = stale.students[room.mia].older_scans[0].id
     await arranging.assign_pages(colleague, await room.pile(colleague), [original], room.yusuf)
     with pytest.raises(CommandRejectedError):
-        await arranging.confirm_scripts(room.teacher, stale)
+        await arranging.choose_scan(room.teacher, stale, photocopy)
     assert page_ids(await room.pile(), room.yusuf) == [original]
     assert photocopy in page_ids(await room.pile(), room.mia)
 
@@ -253,6 +256,7 @@ async def test_moving_a_rescan_withdraws_the_released_scan_of_the_same_sheet(roo
     _pile, (_mia_1, mia_2, *_others) = await room.confirm_both()
     await room.release()
     pile, rescans = await room.scan(read_as(1, 2), file="rescan.pdf")
+    pile = await arranging.choose_scan(teacher, pile, rescans[0])
     pile = await arranging.confirm_scripts(teacher, pile)
     pile = await arranging.attach_extra(teacher, pile, rescans, room.yusuf)
     assert await room.seen_by(room.classroom.students[0]) is None
@@ -272,3 +276,24 @@ async def test_a_print_run_can_be_deleted_while_no_page_of_it_is_kept(room: Pape
     await arranging.delete_pages(teacher, pile, pages)
     await arranging.delete_print_run(teacher, run=run.row, **where)
     assert (await room.pile()).runs == {}
+
+
+@async_test
+async def test_a_photocopy_that_is_imported_later_never_replaces_a_classmates_script(room: PaperRoom) -> None:
+    await room.print()
+    pile, hers = await room.scan(read_as(3, 1), read_as(3, 2))
+    await arranging.give_copy(room.teacher, pile, CopyId(RUN, 3), room.mia)
+    pile, his = await room.scan(read_as(3, 1), read_as(3, 2), file="next.pdf")
+    pile = await arranging.confirm_scripts(room.teacher, pile)
+    assert await room.scripts() == {room.mia: hers}
+    assert [[page.id for page in stack] for stack in pile.stacks] == [his]
+
+
+@async_test
+async def test_a_later_photocopy_of_a_named_copy_replaces_nothing_unasked(room: PaperRoom) -> None:
+    """A classmate filled in the same bubbles as Mia, on a photocopy of her test."""
+    _pile, pages = await room.confirm_both()
+    pile, _photocopies = await room.scan(read_as(1, 1), read_as(1, 2), file="late.pdf")
+    pile = await arranging.confirm_scripts(room.teacher, pile)
+    assert (await room.scripts())[room.mia] == pages[:2]
+    assert problems(pile, room.mia) == 2 * [ScriptProblemKind.REPEATED]

@@ -77,6 +77,7 @@ async def test_erasing_a_student_erases_their_pages_wherever_they_are(room: Pape
     (node,) = room.classroom.school.nodes
     pile, (mia_1, mia_2, yusuf_1, yusuf_2) = await room.confirm_both()
     pile, (rescan, discarded, misassigned) = await room.scan(read_as(1, 1), None, None, file="more.pdf")
+    pile = await arranging.choose_scan(teacher, pile, rescan)
     pile = await arranging.attach_extra(teacher, pile, [discarded, misassigned], room.mia)
     pile = await arranging.confirm_scripts(teacher, pile)
     pile = await arranging.discard_pages(teacher, pile, [discarded])

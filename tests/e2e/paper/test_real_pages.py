@@ -141,7 +141,14 @@ async def test_a_swap_keeps_no_total_and_questions_the_feedback(classroom: Class
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [PrintOptions(duplex=True), PrintOptions("Letter", answer_sheet=True)])
+@pytest.mark.parametrize(
+    "options",
+    [
+        PrintOptions(duplex=True),
+        PrintOptions("Letter", answer_sheet=True),
+        PrintOptions(answer_sheet=True, sheets_per_page=4),
+    ],
+)
 @async_test
 async def test_reprints_and_spares_are_scored_against_their_own_draws(
     classroom: Classroom, tmp_path: Path, options: PrintOptions

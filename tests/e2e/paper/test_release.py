@@ -91,6 +91,7 @@ async def test_a_rescan_waits_until_the_same_grade_is_released_again(room: Gradi
 
     pile, (rescan,) = await room.scan(read_as(1, 2), file="again.pdf")
     assert (await room.row()).script.unconfirmed_pages == 1
+    pile = await arranging.choose_scan(room.teacher, pile, rescan)
     await arranging.confirm_scripts(room.teacher, pile)
     await room.annotate(rescan, "Now legible")
     assert (await room.row()).is_script_changed_since_release

@@ -45,7 +45,8 @@ async def test_a_released_script_stays_changed_until_it_is_released_again(room: 
     await room.grade(student=room.yusuf)
     await room.release()
     assert await listed(room) == (WorkState.GRADED, "15", 0)
-    pile, _pages = await room.scan(read_as(1, 2), file="rescan.pdf")
+    pile, (rescan,) = await room.scan(read_as(1, 2), file="rescan.pdf")
+    pile = await arranging.choose_scan(room.teacher, pile, rescan)
     await arranging.confirm_scripts(room.teacher, pile)
     assert await listed(room) == (CHANGED, "15 (changed)", 1)
     await room.grade(1600)  # Scoring a quiz and editing a rubric save drafts too.

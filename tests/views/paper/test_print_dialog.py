@@ -77,6 +77,18 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     assert "Answer key" in text_of(save(omar, tmp_path / "key.pdf"))
     (run,) = stored_runs(omar)
     assert run.students == (*students, SPARE, SPARE)
+
+    omar.wait_for_text("Options are shuffled")
+    omar.find("print_test.answer_sheet").setChecked(True)
+    omar.find("print_test.papers").setValue(3)
+    omar.wait_for_text("sheets in all")
+    omar.settle()
+    omar.find("print_test.document").setCurrentIndex(1)
+    omar.wait_for_text("3 copies  ·  3 sheets")
+    omar.find("print_test.audience").setCurrentText("None (a master to photocopy)")
+    assert omar.find("print_test.spares").value() == 4
+    omar.find("print_test.answer_sheet").setChecked(False)
+    omar.wait_for_text("1 copy  ·  1 sheet")
     omar.press("print_test.cancel")
     omar.settle()
     assert omar.find("coursework.scripts").property("kind") == "primary"

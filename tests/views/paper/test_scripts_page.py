@@ -386,6 +386,7 @@ def test_changing_a_released_script_says_that_it_needs_another_release(sorter: S
     actor.wait_for_text("only after another release")
 
     (rescan,) = sorter.scan(read_as(1, 2), file="rescan.pdf")
+    sorter.remedy(PileIssueKind.REPEATED, "keep_right")
     assert sorter.scripts()[0] == [first, second]
     actor.press("scripts.confirm")
     assert sorter.scripts()[0] == [first, rescan]
@@ -555,3 +556,21 @@ def test_typing_prefers_the_start_of_a_name_and_students_without_pages() -> None
     choices = [StudentChoice(number, name, has_pages=number == 1) for number, name in enumerate(names)]
     assert [choice.student for choice in match_students(choices, "roy ELI")] == [2, 1, 0]
     assert match_students(choices, " ") == choices
+
+
+@pytest.mark.parametrize("master", [4, 1], ids=["spare", "named"])
+def test_photocopies_are_named_stack_by_stack_and_a_gap_is_flagged(sorter: Sorter, master: int) -> None:
+    sorter.print_copies()
+    sorter.open()
+    pages = sorter.scan(*(read_as(master, number) for number in (1, 2, 2, 1, 2)))
+    if master == 1:
+        sorter.remedy(PileIssueKind.REPEATED, "photocopies")
+    assert sorter.issues() == ["BROKEN_SEQUENCE", "PHOTOCOPY", "PHOTOCOPY"]
+    sorter.remedy(PileIssueKind.PHOTOCOPY, "assign")
+    tab = sorter.actor.page.pages
+    assert [each.tile.id for each in (tab.preview, *tab.other_previews) if each.isVisible()] == pages[:2]
+    sorter.type_names("mia", "yus", "zof")
+    assert sorter.issues() == ["MISSING"]
+    assert sorter.scripts() == [None] * 3
+    sorter.actor.run(arranging.confirm_scripts(sorter.colleague, sorter.pile()))
+    assert sorter.scripts() == [pages[:2], None, pages[3:]]

@@ -7,8 +7,6 @@ from typing import Final
 
 from PySide6.QtCore import QSizeF
 
-from lms_desktop.assessment.types.essay import Essay
-from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.documents.paper.typesetting.pieces import MM, Piece, PieceGroup, overlay, paginate, stack
 from lms_desktop.documents.paper.typesetting.questions import COLUMN_GAP, QuestionPieces
 
@@ -25,7 +23,7 @@ def answer_sheet_pages(questions: Sequence[QuestionPieces], area: QSizeF) -> lis
 
 def _groups(questions: Sequence[QuestionPieces], area: QSizeF, columns: int) -> Iterator[PieceGroup]:
     pitch = (area.width() + COLUMN_GAP) / columns
-    for is_wide, run in groupby(questions, _is_wide):
+    for is_wide, run in groupby(questions, lambda question: question.needs_full_width(MAX_COLUMN_OPTIONS)):
         if is_wide:
             yield from (PieceGroup(question.sheet_cells(area.width())) for question in run)
             continue
@@ -36,12 +34,6 @@ def _groups(questions: Sequence[QuestionPieces], area: QSizeF, columns: int) -> 
                 _take_column(cells, share, area.height()).moved(index * pitch) for index in range(columns)
             ]
             yield PieceGroup([overlay(*filled)])
-
-
-def _is_wide(question: QuestionPieces) -> bool:
-    prompt = question.prompt
-    is_long_answer = prompt.kind in (Essay.kind(), FileUpload.kind())
-    return is_long_answer or any(len(field.options) > MAX_COLUMN_OPTIONS for field in prompt.fields)
 
 
 def _take_column(cells: deque[Piece], share: float, limit: float) -> Piece:

@@ -18,7 +18,7 @@ from lms_desktop.documents.pdf_check import has_trailer, placeholder_kind
 from lms_desktop.documents.pdf_merge import load_pdf
 from lms_desktop.documents.preview.messages import OpenRequest, RenderRequest
 from lms_desktop.documents.preview.pdf_render import PdfHandler
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, override_language
 
 RASTER_SIDE: Final = 3_000  # pixels along the longer side, which is over 300 dpi once it is scaled
 _UNPRINTED_ANNOTATIONS: Final = (raw.FPDF_ANNOT_LINK, raw.FPDF_ANNOT_POPUP)
@@ -27,6 +27,7 @@ _UNPRINTED_ANNOTATIONS: Final = (raw.FPDF_ANNOT_LINK, raw.FPDF_ANNOT_POPUP)
 class OwnPdf:
     """The teacher's PDF. The constructor and the methods raise `PrintError` if it cannot be read."""
 
+    @override_language(None)
     def __init__(self, data: bytes) -> None:
         if not has_trailer(data):  # PDFium may open it, with some pages empty
             raise _damaged_error()
@@ -44,6 +45,7 @@ class OwnPdf:
         self.page_count = len(self._document)
         self._sources: list[tuple[Any, int]] = []
 
+    @override_language(None)
     def load_next_page(self, paper: QSizeF) -> QSizeF:
         """Load the next page of the teacher's PDF, and return the size `paper` in that page's orientation.
 
@@ -59,6 +61,7 @@ class OwnPdf:
                 self._sources.append((self._document, number))
         return paper.transposed() if width > height else paper
 
+    @override_language(None)
     def place(self, frames: bytes, pages_per_copy: int) -> bytes:
         """Return the PDF `frames` with the teacher's pages drawn onto each copy.
 

@@ -22,7 +22,7 @@ from PySide6.QtGui import (
 
 from lms_desktop.assessment.annotations import Point
 from lms_desktop.assessment.paper.layout import Box, BubbleGroup, PageCode, PrintedPage, WrittenArea
-from lms_desktop.documents.paper.printing import PageSize
+from lms_desktop.documents.paper.printing import PageSize, SheetsPerPage
 from lms_desktop.documents.paper.typesetting.pieces import (
     MM,
     PT,
@@ -48,7 +48,11 @@ CODE_SIDE: Final = round(15 * MM)
 CODE_REACH: Final = CODE_MARGIN + CODE_SIDE + 4 * MM
 """The distance from the page's edge to just past a corner QR code and its quiet zone (2.9 mm)."""
 SIDE_MARGIN: Final = 13 * MM
+SMALL_MARGIN: Final = round(7 * MM)
+"""The margin of a small answer sheet. A laser printer leaves up to 6.35 mm at the paper's edge unprinted."""
+SMALL_REACH: Final = SMALL_MARGIN + CODE_SIDE + 3 * MM
 TITLE_SIZE: Final = 12 * PT
+NAME_HEIGHT: Final = 8.8 * MM
 RING_PEN_WIDTH: Final = 0.7 * PT
 RULE_PEN_WIDTH: Final = 0.3 * PT
 BUBBLE_CROP_MARGIN: Final = 1.5 * MM
@@ -72,12 +76,23 @@ def plain_body_rect(size: QSizeF) -> QRectF:
     return body_rect(size).adjusted(0, 0, 0, CODE_REACH - SIDE_MARGIN)
 
 
+def small_sheet_size(paper: QSizeF, per_page: SheetsPerPage) -> QSizeF:
+    """Return the size of each of the two or four answer sheets on a page. They are in two rows."""
+    return QSizeF(paper.width() / (per_page // 2), paper.height() / 2)
+
+
+def small_body_rect(size: QSizeF) -> QRectF:
+    """Return the part of a small answer sheet that is between its corner codes."""
+    return QRectF(SMALL_MARGIN, SMALL_REACH, size.width() - 2 * SMALL_MARGIN, size.height() - 2 * SMALL_REACH)
+
+
 class PageWriter:
     """One PDF, whose pages share their fonts and pictures."""
 
     def __init__(self, texts: TextLayouts, title: str) -> None:
         self._texts = texts
         self._title = title
+        self.page_count = 0
         self._buffer = QBuffer()
         self._buffer.open(QBuffer.OpenModeFlag.WriteOnly)
         self._writer = QPdfWriter(self._buffer)
@@ -91,9 +106,7 @@ class PageWriter:
     def add_coded_page(self, body: PageBody, code: PageCode, page_count: int, name: str) -> PrintedPage:
         """Add a page with corner QR codes, and return its layout. `name` is empty on a spare copy."""
         self._start_page(body.size)
-        corners = _corners(body.size)
-        for index, corner in enumerate(corners):
-            self._draw_code(code.text(index), corner)
+        corners = self._draw_codes(code, body.size, CODE_MARGIN)
         width = body.size.width() - 2 * CODE_REACH
         position = _("Copy {copy} · page {page} of {count}").format(
             copy=code.copy, page=code.page, count=page_count
@@ -109,6 +122,32 @@ class PageWriter:
             self._draw(instruction.moved(CODE_REACH, body.size.height() - CODE_MARGIN - instruction.height))
         size = body.size.toSize()
         return PrintedPage(size.width(), size.height(), corners, bubbles, _written_areas(content.placed))
+
+    def add_small_sheet(
+        self, page: PageBody, per_page: SheetsPerPage, code: PageCode, name: str
+    ) -> PrintedPage:
+        """Add a copy's answer sheet in the next place on a shared page, and return the sheet's own layout."""
+        size = small_sheet_size(page.size, per_page)
+        row, column = divmod((code.copy - 1) % per_page, per_page // 2)
+        if row == column == 0:
+            self._start_page(page.size)
+            self._draw_cutting_lines(page.size, size)
+        self._painter.save()
+        self._painter.translate(column * size.width(), row * size.height())
+        corners = self._draw_codes(code, size, SMALL_MARGIN)
+        area = small_body_rect(size)
+        content = page.content.moved(area.left(), area.top())
+        bubbles = _bubble_groups(content.placed)
+        width = size.width() - 2 * SMALL_REACH
+        self._draw(self._small_header(name, width).moved(SMALL_REACH, SMALL_MARGIN))
+        self._draw(content)
+        self._draw(self._small_footer(code, bubbles, width).moved(SMALL_REACH, corners[2].top))
+        self._painter.restore()
+        written = _written_areas(content.placed)
+        return PrintedPage(round(size.width()), round(size.height()), corners, bubbles, written)
+
+    def add_blank_page(self, size: QSizeF) -> None:
+        self._start_page(size)
 
     def add_plain_pages(self, size: QSizeF, contents: Sequence[Piece], subtitle: str) -> None:
         """Add numbered pages that have neither a name nor codes."""
@@ -127,6 +166,7 @@ class PageWriter:
         return bytes(self._buffer.data().data())
 
     def _start_page(self, size: QSizeF) -> None:
+        self.page_count += 1
         is_landscape = size.width() > size.height()
         portrait = size.transposed() if is_landscape else size
         orientation = QPageLayout.Orientation.Landscape if is_landscape else QPageLayout.Orientation.Portrait
@@ -147,8 +187,34 @@ class PageWriter:
         """Return the header's "Name:" line. On a spare copy it is blank, for the student to fill in."""
         label = self._texts.tight(escape(_("Name:")), width)
         indent = label.natural_width + 2 * MM
-        line = overlay(label.whole, self._one_line(name, width - indent, BODY_SIZE).moved(indent))
-        return stack((line.moved(down=4.5 * MM), _rule(width, 1 * MM)))
+        name = " ".join(name.split())
+        text = self._fitted(f"<b>{escape(name)}</b>", width - indent, NAME_HEIGHT, BODY_SIZE, name)
+        line = overlay(
+            label.whole.moved(down=NAME_HEIGHT - label.height), text.moved(indent, NAME_HEIGHT - text.height)
+        )
+        return stack((line, _rule(width, 1 * MM)))
+
+    def _small_header(self, name: str, width: float) -> Piece:
+        height = CODE_SIDE - NAME_HEIGHT
+        title = self._fitted(escape(self._title), width, height, SMALL_SIZE, self._title)
+        header = overlay(title, self._name_line(name, width).moved(down=height))
+        return self._texts.in_reading_order(header, width)
+
+    def _small_footer(self, code: PageCode, bubbles: Sequence[BubbleGroup], width: float) -> Piece:
+        lines = [" ".join(_marking_instructions())] if bubbles else []
+        if not all(group.is_single for group in bubbles):
+            lines.insert(0, "* " + _("Mark all that apply."))
+        lines.append(_("Copy {number}").format(number=code.copy))
+        footer = self._fitted("<br>".join(map(escape, lines)), width, CODE_SIDE, SMALL_SIZE)
+        return self._texts.in_reading_order(footer, width)
+
+    def _fitted(self, html: str, width: float, height: float, size: int, name: str = "") -> Piece:
+        """Return text that is wrapped, and made smaller until all of it fits."""
+        text = self._texts.tight(html, width, size, name)
+        while text.height > height and size > PT:
+            size -= PT // 2
+            text = self._texts.tight(html, width, size, name)
+        return text.whole
 
     def _one_line(self, text: str, width: float, size: int) -> Piece:
         """Return bold text that is made smaller, and then shortened, until it fits."""
@@ -162,11 +228,7 @@ class PageWriter:
         return self._texts.tight(html, width, font.pixelSize(), text).whole
 
     def _instruction(self, width: float) -> Piece:
-        lines = (
-            _("Fill the bubble completely, like this: ●. Mark only one, unless you may mark all that apply."),
-            _("To correct a mark, erase it completely, or cross it out and fill another bubble."),
-            _("Do not write on the corner codes."),
-        )
+        lines = _marking_instructions()
         return self._texts.html(
             f'<p align="center">{"<br>".join(map(escape, lines))}</p>', width, SMALL_SIZE
         ).whole
@@ -198,6 +260,22 @@ class PageWriter:
         text.document.documentLayout().draw(self._painter, self._context)
         self._painter.restore()
 
+    def _draw_cutting_lines(self, paper: QSizeF, sheet: QSizeF) -> None:
+        pen = QPen(Qt.GlobalColor.black, RULE_PEN_WIDTH)
+        pen.setDashPattern([15, 15])
+        self._painter.setPen(pen)
+        x = sheet.width()
+        y = sheet.height()
+        self._painter.drawLine(QPointF(SMALL_MARGIN, y), QPointF(paper.width() - SMALL_MARGIN, y))
+        if x < paper.width():
+            self._painter.drawLine(QPointF(x, SMALL_MARGIN), QPointF(x, paper.height() - SMALL_MARGIN))
+
+    def _draw_codes(self, code: PageCode, size: QSizeF, margin: int) -> tuple[Box, Box, Box, Box]:
+        corners = _corners(size, margin)
+        for index, corner in enumerate(corners):
+            self._draw_code(code.text(index), corner)
+        return corners
+
     def _draw_code(self, text: str, corner: Box) -> None:
         matrix = segno.make_qr(text, version=1, error="m", boost_error=False).matrix
         path = QPainterPath()
@@ -215,17 +293,25 @@ class PageWriter:
         self._painter.restore()
 
 
+def _marking_instructions() -> tuple[str, ...]:
+    return (
+        _("Fill the bubble completely, like this: ●. Mark only one, unless you may mark all that apply."),
+        _("To correct a mark, erase it completely, or cross it out and fill another bubble."),
+        _("Do not write on the corner codes."),
+    )
+
+
 def _rule(width: float, height: float) -> Piece:
     return Piece(height, (PlacedContent(QRectF(0, 0, width, height), RuledLine()),))
 
 
-def _corners(size: QSizeF) -> tuple[Box, Box, Box, Box]:
-    right = round(size.width()) - CODE_MARGIN - CODE_SIDE
-    bottom = round(size.height()) - CODE_MARGIN - CODE_SIDE
+def _corners(size: QSizeF, margin: int) -> tuple[Box, Box, Box, Box]:
+    right = round(size.width()) - margin - CODE_SIDE
+    bottom = round(size.height()) - margin - CODE_SIDE
     return (
-        Box(CODE_MARGIN, CODE_MARGIN, CODE_SIDE, CODE_SIDE),
-        Box(right, CODE_MARGIN, CODE_SIDE, CODE_SIDE),
-        Box(CODE_MARGIN, bottom, CODE_SIDE, CODE_SIDE),
+        Box(margin, margin, CODE_SIDE, CODE_SIDE),
+        Box(right, margin, CODE_SIDE, CODE_SIDE),
+        Box(margin, bottom, CODE_SIDE, CODE_SIDE),
         Box(right, bottom, CODE_SIDE, CODE_SIDE),
     )
 

@@ -52,6 +52,7 @@ ROW_HEIGHT: Final = 8.1 * MM
 LINE_HEIGHT: Final = 8.5 * MM
 NUMBER_WIDTH: Final = 9 * MM
 LABEL_WIDTH: Final = 11 * MM
+GRID_LABEL_WIDTH: Final = 9.5 * MM
 POINTS_WIDTH: Final = 17 * MM
 COLUMN_GAP: Final = 4 * MM
 SPACE: Final = 1 * MM
@@ -124,6 +125,33 @@ class QuestionPieces:
             self._bubble_cell(index, width) if field.options else self._written_cell(index, width)
             for index, field in enumerate(self.prompt.fields)
         ]
+
+    def needs_full_width(self, max_options: int) -> bool:
+        """Return whether the answer is too wide for an answer sheet's column of `max_options` bubbles."""
+        is_long_answer = self.prompt.kind in (Essay.kind(), FileUpload.kind())
+        return is_long_answer or any(len(field.options) > max_options for field in self.prompt.fields)
+
+    def grid_row(self, index: int, pitch: float) -> Piece:
+        """Return a field's number and its unlettered bubbles. A star means that several may be marked."""
+        crop = self._bubble_crop(index)
+        star = "" if crop.is_single else "*"
+        label = self._tight(f"<b>{self.label(index)}{star}</b>", SMALL_SIZE)
+        rings = []
+        for position, (option, _source) in enumerate(self.prompt.fields[index].displayed_options):
+            left = GRID_LABEL_WIDTH + (position + 0.5) * pitch - RADIUS
+            rect = QRectF(left, ROW_HEIGHT / 2 - RADIUS, 2 * RADIUS, 2 * RADIUS)
+            rings.append(PlacedContent(rect, Ring(self.prompt.item, index, option)))
+        number = _centred(label, ROW_HEIGHT / 2).moved(GRID_LABEL_WIDTH - SPACE - label.width)
+        row = overlay(number, Piece(ROW_HEIGHT, tuple(rings)))
+        return row.cropped(GRID_LABEL_WIDTH + len(rings) * pitch, crop)
+
+    def grid_letters(self, index: int, pitch: float) -> Piece:
+        """Return the letters that go above a field's `grid_row`."""
+        letters = []
+        for position in range(len(self.prompt.fields[index].options)):
+            letter = self._letter(position)
+            letters.append(letter.whole.moved(GRID_LABEL_WIDTH + (position + 0.5) * pitch - letter.width / 2))
+        return overlay(Piece(0), *letters)
 
     def _continued(self, width: float) -> Piece:
         """Return the heading of a page on which the question continues."""
@@ -200,7 +228,9 @@ class QuestionPieces:
 
     def _option_texts(self, field: AnswerField, width: float, indent: float) -> tuple[int, list[LaidOutText]]:
         """Return a number of columns in which no option wraps, and the options in display order."""
-        sources = [option_text(field, option) for option, _source in field.displayed_options]
+        sources = _without_letters(
+            [option_text(field, option) for option, _source in field.displayed_options]
+        )
         widths = [self._markdown(source, width - indent).natural_width for source in sources]
         columns = _column_count(len(sources), int(width // (indent + max(widths) + COLUMN_GAP)))
         # At its natural width, right-to-left text stays beside its letter.
@@ -318,6 +348,20 @@ def question_groups(
         groups.append(group)
         is_introduced = not question.prompt.fields and group.height <= MAX_INTRODUCTION_HEIGHT
     return groups
+
+
+def _without_letters(options: list[str]) -> list[str]:
+    """Remove "(A)", "(B)" and so on if every option starts with the letter that is printed beside it.
+
+    The importer adds these labels when an option refers to others, because the screen shows no letters.
+    """
+    texts = []
+    for position, option in enumerate(options):
+        words = option.split(maxsplit=1)
+        if len(words) < 2 or words[0].upper() != f"({option_letter(position)})":
+            return options
+        texts.append(words[1])
+    return texts
 
 
 def _column_count(options: int, fitting: int) -> int:

@@ -1,9 +1,14 @@
-"""The print subprocess (`lms-desktop printpaper`). It does one step of one `PrintJob` for each request."""
+"""The print subprocess (`lms-desktop printpaper`). It does one step of one `PrintJob` for each request.
+
+Pages are drawn in the students' language. Warnings and errors are for the person who prints, so the functions
+that word them return to that person's language with `override_language(None)`.
+"""
 
 import logging
+import math
 from collections.abc import Iterator, Sequence
 from html import escape
-from typing import Final
+from typing import Final, get_args
 
 import msgspec
 from PySide6.QtCore import QSizeF
@@ -17,6 +22,7 @@ from lms_desktop.documents.paper.printing import (
     PrintJob,
     PrintResponse,
     PrintStep,
+    SheetsPerPage,
 )
 from lms_desktop.documents.paper.typesetting.answer_key import KeyEntries, key_entries, key_group
 from lms_desktop.documents.paper.typesetting.answer_sheet import answer_sheet_pages
@@ -27,6 +33,8 @@ from lms_desktop.documents.paper.typesetting.pages import (
     PageWriter,
     body_rect,
     plain_body_rect,
+    small_body_rect,
+    small_sheet_size,
 )
 from lms_desktop.documents.paper.typesetting.pieces import MM, PieceGroup, paginate
 from lms_desktop.documents.paper.typesetting.questions import (
@@ -34,15 +42,17 @@ from lms_desktop.documents.paper.typesetting.questions import (
     number_questions,
     question_groups,
 )
+from lms_desktop.documents.paper.typesetting.small_sheets import small_sheet
 from lms_desktop.documents.paper.typesetting.text import TextContext, TextLayouts
 from lms_desktop.i18n import (
     _,
     format_integer,
     is_right_to_left,
     ngettext,
+    override_language,
     set_language,
-    set_regional_separators,
 )
+from lms_desktop.locales import printout_language
 from lms_desktop.system.pipe_server import serve_requests
 
 MAX_RUN_PAGES: Final = 5_000
@@ -65,13 +75,15 @@ def main() -> int:
 
 def _run(job: PrintJob) -> Iterator[PrintResponse]:
     set_language(job.language)
-    set_regional_separators(job.locale.language, job.locale.decimal, job.locale.group)
-    printer = _RunPrinter(job)
     try:
-        if isinstance(job.source, QuizKey):
-            yield from printer.print_quiz(job.source)
-        else:
-            yield from printer.print_pdf(job.source)
+        with printout_language(job.locale, job.school_locale):
+            printer = _RunPrinter(job)
+            if not isinstance(job.source, QuizKey):
+                yield from printer.print_pdf(job.source)
+            elif job.options.answer_sheet:
+                yield from printer.print_answer_sheets(job.source)
+            else:
+                yield from printer.print_quiz(job.source)
     except PrintError as error:
         yield PrintFailure(error.message, error.hint)
 
@@ -89,23 +101,48 @@ class _RunPrinter:
     def print_quiz(self, key: QuizKey) -> Iterator[PrintResponse]:
         job = self._job
         content = key.content()
-        is_sheet = job.options.answer_sheet
         answers: list[KeyEntries] = []
         for number, copy in enumerate(job.copies, 1):
-            if number == 1 or not is_sheet:
-                seed = copy.seed
-                questions = number_questions(self._texts, content.draw(seed))
-                bodies = self._answer_sheet(questions) if is_sheet else self._question_pages(questions)
-                entries = key_entries(key, questions, job.locale)
-            answers.append(entries)
-            self._add_copy(bodies, copy.name, seed)
+            questions = number_questions(self._texts, content.draw(copy.seed))
+            answers.append(key_entries(key, questions, job.locale))
+            self._add_copy(self._question_pages(questions), copy.name, copy.seed)
             yield PrintStep(number, len(job.copies) + 1)
         yield PrintedTest(
             PrintLayout(job.run, tuple(self._copies)),
             self._writer.finish(),
             answer_key=self._answer_key(answers),
-            questions=self._question_paper(questions) if is_sheet else b"",
             warnings=tuple(self._texts.warnings),
+            paper_count=self._paper_count(self._writer),
+            has_shuffled_options=_shuffles_options(key),
+        )
+
+    def print_answer_sheets(self, key: QuizKey) -> Iterator[PrintResponse]:
+        job = self._job
+        seed = job.copies[0].seed
+        questions = number_questions(self._texts, key.content().draw(seed))
+        per_page, bodies = self._answer_sheet(questions)
+        total = len(job.copies) + job.options.question_papers + 1
+        for number, copy in enumerate(job.copies, 1):
+            if per_page == 1:
+                self._add_copy(bodies, copy.name, seed)
+            else:
+                code = PageCode(job.run, number, 1)
+                sheet = self._writer.add_small_sheet(bodies[0], per_page, code, copy.name)
+                self._copies.append(PrintedCopy((sheet,), seed))
+            yield PrintStep(number, total)
+        papers = PageWriter(self._texts, job.title)
+        for number in self._add_question_papers(papers, questions):
+            yield PrintStep(len(job.copies) + number, total)
+        answer_paper = self._paper_count(self._writer) if per_page == 1 else self._writer.page_count
+        yield PrintedTest(
+            PrintLayout(job.run, tuple(self._copies)),
+            self._writer.finish(),
+            answer_key=self._answer_key([key_entries(key, questions, job.locale)]),
+            questions=papers.finish() if papers.page_count else b"",
+            warnings=tuple(self._texts.warnings),
+            sheets_per_page=per_page,
+            paper_count=answer_paper + self._paper_count(papers),
+            has_shuffled_options=_shuffles_options(key),
         )
 
     def print_pdf(self, data: bytes) -> Iterator[PrintResponse]:
@@ -124,7 +161,11 @@ class _RunPrinter:
             PrintLayout(job.run, tuple(self._copies)),
             pdf.place(self._writer.finish(), len(self._copies[0].pages)),
             warnings=tuple(self._texts.warnings),
+            paper_count=self._paper_count(self._writer),
         )
+
+    def _paper_count(self, writer: PageWriter) -> int:
+        return math.ceil(writer.page_count / 2) if self._job.options.duplex else writer.page_count
 
     def _groups(
         self, questions: Sequence[QuestionPieces], width: float, *, with_answers: bool
@@ -140,31 +181,48 @@ class _RunPrinter:
         groups = self._groups(questions, area.width(), with_answers=True)
         return [PageBody(self._paper, page) for page in paginate(groups, area.height(), QUESTION_GAP)]
 
-    def _answer_sheet(self, questions: Sequence[QuestionPieces]) -> list[PageBody]:
+    def _answer_sheet(self, questions: Sequence[QuestionPieces]) -> tuple[SheetsPerPage, list[PageBody]]:
+        """Return the most answer sheets per page that are allowed and fit, and the pages of one of them."""
+        for per_page in get_args(SheetsPerPage):
+            if 1 < per_page <= self._job.options.sheets_per_page:
+                area = small_body_rect(small_sheet_size(self._paper, per_page))
+                if sheet := small_sheet(questions, area.size()):
+                    return per_page, [
+                        PageBody(self._paper, self._texts.in_reading_order(sheet, area.width()))
+                    ]
         area = body_rect(self._paper)
         pages = answer_sheet_pages(questions, area.size())
-        return [PageBody(self._paper, self._texts.in_reading_order(page, area.width())) for page in pages]
+        return 1, [PageBody(self._paper, self._texts.in_reading_order(page, area.width())) for page in pages]
 
-    def _question_paper(self, questions: Sequence[QuestionPieces]) -> bytes:
-        groups = self._groups(questions, plain_body_rect(self._paper).width(), with_answers=False)
-        return self._plain_pdf(groups, _("Answer on your answer sheet. Do not write on these pages."))
+    def _add_question_papers(self, writer: PageWriter, questions: Sequence[QuestionPieces]) -> Iterator[int]:
+        """Add the question papers, each on sheets of its own, and yield how many are done after each."""
+        options = self._job.options
+        area = plain_body_rect(self._paper)
+        pages = paginate(
+            self._groups(questions, area.width(), with_answers=False), area.height(), QUESTION_GAP
+        )
+        _check_run_length(len(pages) * options.question_papers)
+        subtitle = _("Answer on your answer sheet. Do not write on these pages.")
+        for number in range(1, options.question_papers + 1):
+            if options.duplex and writer.page_count % 2:
+                writer.add_blank_page(self._paper)
+            writer.add_plain_pages(self._paper, pages, subtitle)
+            yield number
 
     def _answer_key(self, answers: Sequence[KeyEntries]) -> bytes:
         width = plain_body_rect(self._paper).width()
         if len(set(answers)) == 1:
-            return self._plain_pdf(
-                [key_group(self._texts, _("All copies"), answers[0], width)], _("Answer key")
-            )
+            return self._key_pdf([key_group(self._texts, _("All copies"), answers[0], width)])
         groups = []
         for number, (copy, entries) in enumerate(zip(self._job.copies, answers, strict=True), 1):
             heading = _("Copy {number}").format(number=number)
             groups.append(key_group(self._texts, heading, entries, width, copy.name))
-        return self._plain_pdf(groups, _("Answer key"))
+        return self._key_pdf(groups)
 
-    def _plain_pdf(self, groups: Sequence[PieceGroup], subtitle: str) -> bytes:
+    def _key_pdf(self, groups: Sequence[PieceGroup]) -> bytes:
         writer = PageWriter(self._texts, self._job.title)
         pages = paginate(groups, plain_body_rect(self._paper).height(), QUESTION_GAP)
-        writer.add_plain_pages(self._paper, pages, subtitle)
+        writer.add_plain_pages(self._paper, pages, _("Answer key"))
         return writer.finish()
 
     def _add_copy(self, bodies: list[PageBody], name: str, seed: bytes) -> None:
@@ -182,6 +240,7 @@ class _RunPrinter:
         note = _("Extra room. If you continue an answer here, write the number of its question.")
         return PageBody(size, self._texts.html(f"<i>{escape(note)}</i>", body_rect(size).width()).whole)
 
+    @override_language(None)
     def _check_length(self, pages: int) -> None:
         """Raise `PrintError` if copies with this many pages exceed the limit for a copy or for the run."""
         limit = MAX_PAGES - MAX_PAGES % 2 if self._job.options.duplex else MAX_PAGES
@@ -195,10 +254,20 @@ class _RunPrinter:
                 hint=_("Divide it into shorter tests."),
             )
         printed = sum(len(copy.pages) for copy in self._copies)
-        if printed + pages * (len(self._job.copies) - len(self._copies)) > MAX_RUN_PAGES:
-            raise PrintError(
-                _("The copies would have more than {limit} pages in all.").format(
-                    limit=format_integer(MAX_RUN_PAGES)
-                ),
-                hint=_("Print fewer copies at a time."),
-            )
+        _check_run_length(printed + pages * (len(self._job.copies) - len(self._copies)))
+
+
+@override_language(None)
+def _check_run_length(pages: int) -> None:
+    if pages > MAX_RUN_PAGES:
+        raise PrintError(
+            _("The copies would have more than {limit} pages in all.").format(
+                limit=format_integer(MAX_RUN_PAGES)
+            ),
+            hint=_("Print fewer copies at a time."),
+        )
+
+
+def _shuffles_options(key: QuizKey) -> bool:
+    fields = (field for item in key.items for field in item.body.fields())
+    return key.settings.shuffle_options and any(field.shuffle for field in fields)

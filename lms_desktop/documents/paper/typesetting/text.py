@@ -36,7 +36,7 @@ from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.preview.svg import rasterize_svg
 from lms_desktop.documents.text_direction import apply_directions
 from lms_desktop.documents.typeset import find_missing_glyphs, init_headless_qt
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _, override_language
 from lms_desktop.text.mirrored_tables import mirror_tables
 
 BODY_SIZE: Final = 10 * PT
@@ -155,7 +155,7 @@ class TextLayouts:
         """Lay out the text of a question or an option."""
         markup, is_truncated = self._parse(text)
         if is_truncated:
-            self._warn(context.name, _("The text is too long, so its end was left out."))
+            self._warn(context.name, N_("The text is too long, so its end was left out."))
         html = re.sub(
             r"<embed (\d+)>", lambda tag: self._embed(markup.embeds[int(tag[1])], width, context), markup.html
         )
@@ -207,7 +207,7 @@ class TextLayouts:
             case AttachedImage() if picture := self._picture(embed.path, context.images):
                 return self._image_html(picture, min(embed.width * CSS_PIXEL or picture.width, width))
         description = getattr(embed, "description", "")
-        self._warn(context.name, _("A picture or recording cannot be printed."))
+        self._warn(context.name, N_("A picture or recording cannot be printed."))
         return f"<i>[{escape(description or _('Not printed'))}]</i>"
 
     def _formula(self, formula: Formula, width: float, name: str) -> str:
@@ -215,7 +215,7 @@ class TextLayouts:
             self._pictures[formula] = _draw_formula(formula)
         picture = self._pictures[formula]
         if picture is None:
-            self._warn(name, _("A formula cannot be drawn, so its source was printed."))
+            self._warn(name, N_("A formula cannot be drawn, so its source was printed."))
             return escape(formula.text)
         return self._image_html(picture, min(picture.width, width))
 
@@ -237,9 +237,11 @@ class TextLayouts:
 
     def _warn_of_glyphs(self, name: str, missing: str) -> None:
         if missing:
-            self._warn(name, _("No font has these characters: {characters}").format(characters=missing[:40]))
+            self._warn(name, N_("No font has these characters: {characters}"), characters=missing[:40])
 
-    def _warn(self, name: str, problem: str) -> None:
+    @override_language(None)
+    def _warn(self, name: str, message: str, **values: str) -> None:
+        problem = _(message).format(**values)
         self.warnings[_("“{name}”: {problem}").format(name=name, problem=problem) if name else problem] = None
 
 
