@@ -1,31 +1,47 @@
 """What a tutor group has received for a term, and which of its cards are signed, out of date or released."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import cached_property
+
+from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.errors import InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.records import LoadedRecord, delete_records, load_records, save_record
+from lms_desktop.client.report_cards import card_table
 from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, too_long_error
 from lms_desktop.client.report_cards.figures import load_attendance_counts, term_end
 from lms_desktop.client.report_cards.issuing import find_replaced
-from lms_desktop.client.report_cards.tutor_groups import instructor_names, load_tutees
+from lms_desktop.client.report_cards.tutor_groups import (
+    instructor_names,
+    load_closing_names,
+    load_days_in_class,
+    load_tutees,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import RecordRow, get_records, list_records
+from lms_desktop.school.report_cards.card_style import CardStyle, get_card_style
 from lms_desktop.school.report_cards.cards import (
     MAX_SUBJECTS,
+    MAX_TABLE_TERMS,
     CardSubject,
+    CardTable,
     CardText,
+    ClassDays,
     ReportCard,
     SubjectWithoutReports,
 )
+from lms_desktop.school.report_cards.closed_terms import list_closed_terms
 from lms_desktop.school.report_cards.term_reports import (
     MAX_COMMENT_LENGTH,
     AttendanceCounts,
@@ -35,6 +51,7 @@ from lms_desktop.school.report_cards.term_reports import (
     list_received_reports,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
+from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import added_fields
 
 
@@ -69,6 +86,7 @@ class SubjectCell:
     author_name: str = ""
     is_unreadable: bool = False
     has_conflict: bool = False
+    issued_at: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +99,8 @@ class CardLine:
         seal: The public record of the student's current card for the term. Another tutor group may have
             signed that card.
         is_visible: The student can see it, or an earlier card.
-        can_sign: False if the student has left the tutor group, or it is archived.
+        can_sign: False if the student had another class in this term, or none.
+        days_in_class: See `CardText`.
     """
 
     tutee: TuteeRow
@@ -91,6 +110,7 @@ class CardLine:
     seal: RecordRow | None
     is_visible: bool
     can_sign: bool
+    days_in_class: tuple[ClassDays, ...] = ()
 
     @property
     def student(self) -> int:
@@ -108,6 +128,43 @@ class CardLine:
 
 
 @dataclass(frozen=True, slots=True)
+class EarlierTerm:
+    """A class's reports from an earlier term, by student and course, and the courses' titles.
+
+    Attributes:
+        moved: The students who were in another class then.
+        unreadable: Those of them whose reports the user cannot decrypt.
+    """
+
+    name: str
+    cells: Mapping[int, Mapping[int, SubjectCell]]
+    titles: Mapping[int, str]
+    moved: frozenset[int]
+    unreadable: frozenset[int]
+
+    def report(self, student: int, course_id: int) -> TermReport | None:
+        return self.cells.get(student, {}).get(course_id, SubjectCell()).report
+
+
+@dataclass(frozen=True, slots=True)
+class CardLayout:
+    """What the cards of one class and term have in common.
+
+    Attributes:
+        next_term: The first day of the following term, as an ordinal.
+        shows_year: False in the first of several terms, where the year's total would repeat the term's.
+        can_store_table: The school's rules version has `CardText.table`.
+    """
+
+    style: CardStyle
+    logo: bytes
+    earlier: tuple[EarlierTerm, ...]
+    next_term: int | None
+    shows_year: bool
+    can_store_table: bool
+
+
+@dataclass(frozen=True)
 class CardSheet:
     """A tutor group's report cards for one term. Its methods include unsaved edits in `comments`.
 
@@ -123,21 +180,75 @@ class CardSheet:
     lines: tuple[CardLine, ...]
     comments: DraftStore
     warning: str
+    layout: CardLayout
+    is_closed: bool
+
+    def is_final(self, line: CardLine) -> bool:
+        """Return whether a student's card stays as it is until a teacher corrects one of its grades."""
+        if not (self.is_closed and line.card and line.is_sealed):
+            return False
+        return card_table.has_same_grades(line.card.content.text, self._texts[line.student])
 
     def comment(self, line: CardLine) -> ReportText:
         """Return the tutor's comment as it is typed."""
+        if line.card and self.is_final(line):
+            return ReportText(comment=line.card.content.text.comment)
         return self.comments.text(line.student) or ReportText()
 
     def card_text(self, line: CardLine) -> CardText:
         """Return what a card that is signed now would say."""
-        subjects = []
-        for course, subject in self.subjects.items():
-            cell = line.cells.get(course)
-            if cell and (report := cell.report):
-                figures = (report.figures, report.override, report.comment)
-                subjects.append(CardSubject(subject.title, cell.author_name, *figures))
-            elif cell:
-                subjects.append(CardSubject(subject.title, subject.teachers))
+        if line.card and self.is_final(line):
+            return line.card.content.text
+        text = replace(self._texts[line.student], comment=self.comment(line).cleaned().comment)
+        if self.is_closed and line.card:
+            return card_table.apply_corrections(line.card.content.text, text)
+        if line.card and line.is_visible and self.layout.style.shows_class_means:
+            new_grades = self._count_grades_since(line.card.row.timestamp)
+            text = card_table.keep_class_means(line.card.content.text, text, new_grades)
+        return text if self.layout.can_store_table else card_table.without_table(text)
+
+    def _count_grades_since(self, time: int) -> Counter[int]:
+        """Return how many grades each course has issued after `time` (Unix ms)."""
+        cells = (entry for line in self.lines if line.can_sign for entry in line.cells.items())
+        return Counter(course_id for course_id, cell in cells if cell.issued_at > time)
+
+    @cached_property
+    def _texts(self) -> dict[int, CardText]:
+        """Each student's card from the current data, without the comment."""
+        texts = {line.student: self._build_text(line) for line in self.lines}
+        members = {line.student: texts[line.student] for line in self.lines if line.can_sign}
+        return texts | card_table.add_class_figures(self.layout.style, members)
+
+    def _build_subject(self, line: CardLine, course_id: int, title: str, teachers: str = "") -> CardSubject:
+        layout = self.layout
+        cell = line.cells.get(course_id, SubjectCell())
+        report = cell.report
+        reports = [*(term.report(line.student, course_id) for term in layout.earlier), report]
+        marks = card_table.build_marks(layout.style, course_id, reports, shows_year=layout.shows_year)
+        if report is None:
+            return CardSubject(title, teachers, marks=marks)
+        return CardSubject(title, cell.author_name, report.figures, report.override, report.comment, marks)
+
+    def _build_text(self, line: CardLine) -> CardText:
+        subjects = [
+            self._build_subject(line, course_id, subject.title, subject.teachers)
+            for course_id, subject in self.subjects.items()
+            if course_id in line.cells
+        ]
+        former = {
+            course_id: self._build_subject(line, course_id, title)
+            for term in self.layout.earlier
+            for course_id, title in term.titles.items()
+            if course_id not in line.cells and term.report(line.student, course_id)
+        }
+        roster_id = line.tutee.student_number if self.layout.style.prints_roster_ids else ""
+        table = CardTable(
+            style=self.layout.style,
+            terms=(*(term.name for term in self.layout.earlier), self.term.name),
+            student_number=roster_id or line.tutee.username,
+            next_term=self.layout.next_term,
+            former_subjects=tuple(former.values())[:MAX_SUBJECTS],
+        )
         return CardText(
             school=self.school,
             student=line.tutee.name,
@@ -147,7 +258,9 @@ class CardSheet:
             last=self.term.last,
             subjects=tuple(subjects),
             attendance=line.attendance,
-            comment=self.comment(line).cleaned().comment,
+            comment="",
+            table=table,
+            days_in_class=line.days_in_class if self.layout.can_store_table else (),
         )
 
     def obstacle(self, line: CardLine) -> str:
@@ -157,7 +270,7 @@ class CardSheet:
             return text.format(courses=", ".join(unreadable))
         if line.seal and line.seal.course != self.course.course and (line.missing or not line.cells):
             text = _(
-                "{name} has already signed a card for this term in another tutor group. To replace it, ask "
+                "{name} has already signed a card for this term in another class. To replace it, ask "
                 "every teacher to issue their grade again."
             )
             return text.format(name=line.seal.author_name)
@@ -176,9 +289,32 @@ class CardSheet:
         """
         if line.card is None:
             return CardState.UNSIGNED
-        if line.can_sign and not (line.is_sealed and line.card.content.text == self.card_text(line)):
+        other_class_terms = [
+            index for index, term in enumerate(self.layout.earlier) if line.student in term.moved
+        ]
+        is_current = line.is_sealed and card_table.is_up_to_date(
+            line.card.content.text, self.card_text(line), other_class_terms
+        )
+        if line.can_sign and not is_current:
             return CardState.OUT_OF_DATE
         return CardState.RELEASED if line.card.row.is_released else CardState.SIGNED
+
+    def has_earlier_style(self, line: CardLine) -> bool:
+        """Return whether a student's card stands, but would get other settings if it were signed anew."""
+        if self.is_closed or not (line.card and line.can_sign) or self.state(line) is CardState.OUT_OF_DATE:
+            return False
+        table = line.card.content.text.table
+        return (table.style if table else CardStyle()) != self.layout.style
+
+    def describe_unreadable_terms(self, lines: Sequence[CardLine]) -> str:
+        """Return a warning if new cards for these students would lack an earlier term's marks, or ""."""
+        unreadable = {student for term in self.layout.earlier for student in term.unreadable}
+        names = [line.tutee.name for line in lines if line.can_sign and line.student in unreadable]
+        text = _(
+            "You cannot open the grades that these students got in another class: {names}. Those terms are "
+            "blank on cards that you sign. To include them, ask the records keeper to sign instead."
+        )
+        return text.format(names=summarize_names(names)) if names else ""
 
     def count_missing(self, course: int) -> int:
         """Return for how many current students a course's grade is missing."""
@@ -204,17 +340,18 @@ async def _load_cells(
         titles[expected.course] = expected.title
     received = {row.item: row.title for row in await session.query(list_received_reports, course, term.id)}
     rows = await session.query(get_records, tuple(received), course)
-    reports = await session.decryptor.decrypt_all_as_staff(rows, TermReport)
+    reports = await decrypt_reports(session, rows)
     if any(isinstance(report, UpdateRequiredError) for report in reports):
         await session.decryptor.require_current_app()
+    authors = await load_closing_names(session, term, (row.author for row in rows))
     for row, report in zip(rows, reports, strict=True):
         readable = report if isinstance(report, TermReport) else None
         has_conflict = row.conflicting and await _has_conflict(session, course, row)
         cells[row.student][row.course] = SubjectCell(
-            readable, row.author_name, readable is None, has_conflict
+            readable, authors.get(row.author, row.author_name), readable is None, has_conflict, row.timestamp
         )
         titles[row.course] = received[row.item]
-    return cells, titles
+    return cells, titles | await load_closing_names(session, term, titles)
 
 
 async def _has_conflict(session: Session, course: int, newest: RecordRow) -> bool:
@@ -223,11 +360,17 @@ async def _has_conflict(session: Session, course: int, newest: RecordRow) -> boo
     Only the versions that were issued to the tutor group `course` are compared.
     """
     address = (newest.course, 0, newest.student, newest.slot)
-    versions = await session.query(list_records, TermReport.TYPE, 0, *address, history=True)
+    versions = await session.query(list_records, newest.type, 0, *address, history=True)
     rows = await session.query(get_records, tuple(row.item for row in versions), course)
-    reports = zip(rows, await session.decryptor.decrypt_all_as_staff(rows, TermReport), strict=True)
+    reports = zip(rows, await decrypt_reports(session, rows), strict=True)
     readable = [LoadedRecord(row, report) for row, report in reports if isinstance(report, TermReport)]
     return find_replaced(readable) is not None
+
+
+def _describe_moves(lines: Sequence[CardLine]) -> str:
+    names = [line.tutee.name for line in lines if line.can_sign and line.days_in_class]
+    text = _("Attendance leaves out the time that these students spent in another class: {names}.")
+    return text.format(names=summarize_names(names)) if names else ""
 
 
 def _describe_conflicts(lines: Sequence[CardLine], titles: Mapping[int, str]) -> str:
@@ -255,7 +398,7 @@ async def load_card_sheet(
     """
     row = await get_course(session, course)
     if not row.is_staff:
-        raise InvalidInputError(_("Only the tutor group's instructors can see its report cards."))
+        raise InvalidInputError(_("Only a class's teachers and the records keeper can see its report cards."))
     comments = comments or DraftStore(session, TutorComment, course, term.id)
     await comments.load()
     await session.decryptor.course_key(course, row.generation)
@@ -269,9 +412,10 @@ async def load_card_sheet(
     }
     versions = await session.query(list_records, ReportCard.TYPE, 0, course, slot=term.id, history=True)
     visible = {version.student for version in versions if version.is_released}
-    attendance, disputes = await load_attendance_counts(session, course=course, term=term)
+    attendance, disputes = await _load_class_attendance(session, course, term)
+    days_in_class = await load_days_in_class(session, course, term)
     lines = []
-    for tutee in await load_tutees(session, course):
+    for tutee in await load_tutees(session, course, term):
         card = cards.get(tutee.student)
         if tutee.tutor_group == course or card:
             own = {
@@ -285,15 +429,81 @@ async def load_card_sheet(
                 seal=await find_current_seal(session.query, tutee.student, term.id),
                 is_visible=tutee.student in visible,
                 can_sign=tutee.tutor_group == course,
+                days_in_class=days_in_class.get(tutee.student, ()),
             )
             lines.append(line)
     taken = {key for line in lines for key in cells[line.student]}
     subjects = {
         key: ClassSubject(key, titles[key], await instructor_names(session, key), key not in skipped)
-        for key in sorted(taken, key=lambda key: (titles[key].casefold(), key))
+        for key in sorted(taken, key=lambda key: (fold_text(titles[key]), key))
     }
-    warning = " ".join(filter(None, (disputes, _describe_conflicts(lines, titles))))
-    return CardSheet(session.school, row, term, subjects, tuple(lines), comments, warning)
+    warning = " ".join(filter(None, (disputes, _describe_moves(lines), _describe_conflicts(lines, titles))))
+    layout = await _load_layout(session, course, term, {line.student for line in lines if line.can_sign})
+    if closing_names := await load_closing_names(session, term, [course]):
+        row = replace(row, content=replace(row.content, title=closing_names[course]))
+    is_closed = term.id in await load_closed_terms(session)
+    return CardSheet(session.school, row, term, subjects, tuple(lines), comments, warning, layout, is_closed)
+
+
+async def _load_class_attendance(
+    session: Session, course_id: int, term: SchoolTerm
+) -> tuple[dict[int, AttendanceCounts], str]:
+    """Return `load_attendance_counts`, without the changes that were made after the term was closed."""
+    current, warning = await load_attendance_counts(session, course=course_id, term=term)
+    closed_at = {row.term: row.timestamp for row in await session.query(list_closed_terms)}
+    if term.id not in closed_at:
+        return current, warning
+    kept, warning = await load_attendance_counts(
+        session, course=course_id, term=term, as_of=closed_at[term.id]
+    )
+    if kept != current:
+        note = _("Cards leave out the changes to attendance that were made after the term was closed.")
+        warning = f"{warning} {note}".strip()
+    return kept, warning
+
+
+async def _load_earlier_term(
+    session: Session, course_id: int, term: SchoolTerm, students: set[int]
+) -> EarlierTerm:
+    """Load a term's reports, including those that went to other classes of `students`.
+
+    A student's reports from another class are used only if all can be read, or their mean would be wrong.
+    """
+    cells, titles = await _load_cells(session, course_id, term)
+    moved = {
+        tutee.student: tutee.tutor_group
+        for tutee in await load_tutees(session, course_id, term)
+        if tutee.student in students and tutee.tutor_group not in (0, course_id)
+    }
+    others = {group: await _load_cells(session, group, term) for group in set(moved.values())}
+    unreadable = set()
+    for student, group in moved.items():
+        other_cells, other_titles = others[group]
+        if any(cell.is_unreadable for cell in other_cells[student].values()):
+            unreadable.add(student)
+        else:
+            cells[student] |= {key: cell for key, cell in other_cells[student].items() if cell.report}
+            titles |= other_titles
+    return EarlierTerm(term.name, cells, titles, frozenset(moved), frozenset(unreadable))
+
+
+async def _load_layout(session: Session, course_id: int, term: SchoolTerm, students: set[int]) -> CardLayout:
+    terms = await load_terms(session)
+    same_year = [other for other in terms if other.year == term.year]
+    before = [other for other in same_year if other.last < term.first]
+    earlier = [
+        await _load_earlier_term(session, course_id, other, students)
+        for other in before[-(MAX_TABLE_TERMS - 1) :]
+    ]
+    (style_row,) = await session.query(get_card_style, term.id)
+    return CardLayout(
+        style=style_row.style,
+        logo=style_row.logo,
+        earlier=tuple(earlier),
+        next_term=next((other.first for other in terms if other.first > term.last), None),
+        shows_year=bool(before) or len(same_year) == 1,
+        can_store_table=session.supports(CardStyle),
+    )
 
 
 async def reload_cards(session: Session, sheet: CardSheet) -> CardSheet:

@@ -27,6 +27,11 @@ MAX_KNOWN_VERSIONS: Final = 20
 _CONTROL_CHARACTERS: Final = re.compile(f"[\u0000-\u0008\u000b-\u001f{FORBIDDEN_CHARACTERS}]")
 
 
+def clean_line(text: str) -> str:
+    """Return text as one line, without the control characters that records forbid."""
+    return " ".join(_CONTROL_CHARACTERS.sub("", text).split())
+
+
 class ReportText(NamedTuple):
     """What an instructor types for one student. An empty `override` stands for the calculated grade."""
 
@@ -35,8 +40,7 @@ class ReportText(NamedTuple):
 
     def cleaned(self) -> "ReportText":
         """Return the text without surrounding spaces and the control characters that records forbid."""
-        override = " ".join(_CONTROL_CHARACTERS.sub("", self.override).split())
-        return ReportText(override, _CONTROL_CHARACTERS.sub("", self.comment).strip())
+        return ReportText(clean_line(self.override), _CONTROL_CHARACTERS.sub("", self.comment).strip())
 
 
 class RivalText(NamedTuple):
@@ -169,6 +173,12 @@ class DraftStore:
             return RivalText(newest.author_name, text)
         return _find_rival(versions)
 
+    def is_newer_than(self, student: int, position: int) -> bool:
+        """Return whether a student's text is unsent, or reached the ledger after this log index."""
+        return student in self._typed or any(
+            row.position > position for row, _text in self._versions.get(student, ())
+        )
+
     def is_only_here(self, student: int) -> bool:
         """Return whether the student's text has yet to reach the ledger."""
         return student in self._typed
@@ -196,7 +206,7 @@ class DraftStore:
 
         Raises:
             InvalidInputError: A comment is far too long. The others are saved.
-            CommandRejectedError: The user no longer teaches the course, or it is archived.
+            CommandRejectedError: The user no longer teaches the course.
         """
         async with self._lock:
             unsent = [

@@ -5,34 +5,64 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook
+from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
-from lms_desktop.client.records import LoadedRecord, delete_versions, load_records, prepare_save
+from lms_desktop.client.records import (
+    LoadedRecord,
+    delete_versions,
+    load_record,
+    load_records,
+    prepare_save,
+    save_record,
+)
+from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.drafts import (
     DraftStore,
     ReportText,
     RivalText,
+    clean_line,
     too_long_error,
 )
-from lms_desktop.client.report_cards.figures import calculate_figures, load_figures, term_end
+from lms_desktop.client.report_cards.figures import CourseFigures, calculate_figures, load_figures, term_end
+from lms_desktop.client.report_cards.marks import convert_total, parse_override
 from lms_desktop.client.report_cards.tutor_groups import describe_tutor_group, load_tutees
 from lms_desktop.client.report_cards.unresolved import UnresolvedWork
-from lms_desktop.client.report_cards.wording import describe_change, format_attendance, format_reported
+from lms_desktop.client.report_cards.wording import (
+    describe_change,
+    format_attendance,
+    format_mark,
+    format_reported,
+)
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import RecordAddress, RecordSave, record_label
+from lms_desktop.school.report_cards.card_style import CardStyle, get_card_style
 from lms_desktop.school.report_cards.term_reports import (
+    DEFAULT_COEFFICIENT,
     MAX_COMMENT_LENGTH,
+    MAX_OVERRIDE_LENGTH,
+    MAX_REASON_LENGTH,
+    REPORT_TYPES,
+    IssuedGrade,
+    ReportedTotal,
+    SubjectCoefficient,
+    TermCorrection,
     TermDraft,
     TermFigures,
     TermReport,
+    list_current_reports,
+    list_issued_grades,
     list_term_students,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
@@ -60,6 +90,7 @@ class TermLine:
         replaced: A colleague's report that `issued` replaced unseen.
         queued: The ID and content of a report that waits in the outbox.
         unresolved: The student's work that staff should settle first.
+        corrections: What was issued after the term was closed, oldest first.
     """
 
     tutee: TuteeRow
@@ -69,6 +100,7 @@ class TermLine:
     replaced: LoadedRecord[TermReport] | None
     queued: tuple[int, TermReport] | None
     unresolved: tuple[UnresolvedWork, ...]
+    corrections: tuple[LoadedRecord[TermReport], ...]
 
     @property
     def student(self) -> int:
@@ -97,6 +129,9 @@ class TermSheet:
         recipients: Describes each tutor group of its students, by course ID.
         warnings: A summary of everything that the figures leave out.
         notes: Those of the warnings that concern the whole class.
+        is_closed: The term is closed, so an issued grade changes only through `correct_grade`.
+        coefficient: The course's current coefficient, in hundredths.
+        can_override_totals: The school's rules version has `TermReport.typed_total`.
     """
 
     course: CourseRow
@@ -106,44 +141,129 @@ class TermSheet:
     recipients: Mapping[int, str]
     warnings: tuple[str, ...]
     notes: tuple[str, ...]
+    figures: CourseFigures
+    style: CardStyle
+    is_closed: bool
+    coefficient: int
+    can_override_totals: bool
+
+    def is_final(self, line: TermLine) -> bool:
+        """Return whether only a correction can change a student's grade."""
+        return self.is_closed and line.latest is not None
+
+    def typed_total(self, line: TermLine, override: str) -> ReportedTotal | None:
+        """Return `TermReport.typed_total` for a text. Raises like `parse_override`.
+
+        Text that has been issued keeps its meaning, even if a scale has changed since.
+        """
+        if line.latest and line.latest.override == override:
+            return line.latest.typed_total
+        if not (override and self.can_override_totals):
+            return None
+        return parse_override(override, self.style, self.figures.year_book.scheme)
+
+    def report(self, line: TermLine, text: ReportText) -> TermReport:
+        """Return the report with the current figures and `text`.
+
+        Raises:
+            InvalidInputError: The text is too long, or its grade is a number that is out of range.
+        """
+        text = text.cleaned()
+        if len(text.comment) > MAX_COMMENT_LENGTH:
+            raise too_long_error()
+        if len(text.override) > MAX_OVERRIDE_LENGTH:
+            raise InvalidInputError(_("The grade is too long."), hint=_("Shorten it."))
+        typed_total = self.typed_total(line, text.override)
+        figures = self.figures.with_override(line.student, line.figures or TermFigures(), typed_total)
+        return TermReport(line.tutee.tutor_group, figures, *text, typed_total, self.coefficient)
+
+    def calculated_grade(self, line: TermLine) -> str:
+        """Return a student's current total on the school's scale, or ""."""
+        return format_mark(convert_total(self.style, line.figures.term)) if line.figures else ""
+
+    def printed_grade(self, line: TermLine) -> str:
+        """Return the grade as a card would print it. Invalid text is returned as it is."""
+        override = self.text(line).override
+        try:
+            report = line.latest if self.is_final(line) else self.report(line, ReportText(override))
+        except InvalidInputError:
+            return override
+        return format_mark(report_mark(self.style, report))
 
     def text(self, line: TermLine) -> ReportText:
         """Return the override and comment that issuing would send."""
+        if self.is_closed and line.latest:
+            return _text_of(line.latest)
         return self.drafts.text(line.student) or (_text_of(line.latest) if line.latest else ReportText())
 
     def rival(self, line: TermLine) -> RivalText | None:
         """Return the colleague's text that conflicts with `text`, if any."""
+        draft = None if self.is_final(line) else self.drafts.rival(line.student)
         if line.replaced is None or line.queued:
-            return self.drafts.rival(line.student)
+            return draft
         issued = RivalText(line.replaced.row.author_name, _text_of(line.replaced.content))
-        return self.drafts.rival(line.student) or issued
+        return draft or issued
 
     def obstacle(self, line: TermLine) -> str:
         """Return why a student's grade cannot be issued, or ""."""
         if line.tutee.candidates > 1:
-            return _("Their classes have different tutor groups. Ask an administrator to leave only one.")
+            return _("They are in several classes that have a class teacher. Ask an administrator.")
         if not line.tutee.tutor_group:
-            return _("They have no tutor group. Ask an administrator to choose one for their class.")
+            return _("They have no class teacher for this term. Ask an administrator to check their class.")
         if line.figures is None:
             return _("Some of this student's grades cannot be opened.")
         for work in line.unresolved:
             if work.blocks_issuing:
                 text = _("“{title}” has a grade, but would count as zero. {remedy}")
                 return text.format(title=work.item.title, remedy=work.remedy)
-        if len(self.text(line).cleaned().comment) > MAX_COMMENT_LENGTH:
-            return too_long_error().message
+        try:
+            self.report(line, self.text(line))
+        except InvalidInputError as error:
+            return f"{error.message} {error.hint}"
         return ""
 
     def changes(self, line: TermLine) -> list[str]:
-        """Return what has changed since a student's grade was issued."""
+        """Return why a student's issued grade is out of date. In a closed term, it never is."""
         old = line.latest
-        if old is None:
+        if old is None or self.is_closed:
             return []
-        changes = _describe_changes(old.figures, line.figures) if line.figures else []
+        current = self.report(line, _text_of(old))
+        changes = _describe_changes(old.figures, current.figures) if line.figures else []
+        if old.coefficient != current.coefficient:
+            coefficients = map(format_points, (old.coefficient, current.coefficient))
+            changes.append(describe_change(_("Coefficient"), *coefficients))
         if self.text(line).cleaned() != _text_of(old):
             changes.append(_("The grade or comment was edited."))
         if line.tutee.tutor_group not in (0, old.tutor_group):
-            changes.append(_("The student has a new tutor group."))
+            changes.append(_("The student has a new class."))
+        return changes
+
+    def late_changes(self, line: TermLine) -> list[str]:
+        """Describe the grades, attendance and text that a closed term's issued grade leaves out.
+
+        They were saved after it was issued, for example on a laptop that was offline. A total that differs
+        only because of new settings is not mentioned.
+        """
+        if not self.is_closed or line.issued is None or line.queued:
+            return []
+        row = line.issued.row
+        old = line.issued.content
+        changes = []
+        if line.figures:
+            is_regraded = self.figures.last_release(line.student) > row.timestamp
+            total = line.figures.term if is_regraded else old.figures.term
+            changes += _describe_changes(
+                old.figures, replace(old.figures, term=total, attendance=line.figures.attendance)
+            )
+        draft = self.drafts.text(line.student)
+        if (
+            draft
+            and draft.cleaned() != _text_of(old)
+            and self.drafts.is_newer_than(line.student, row.position)
+        ):
+            changes.append(
+                _("This text was not issued: “{text}”").format(text=" · ".join(filter(None, draft)))
+            )
         return changes
 
     def state(self, line: TermLine) -> IssueState:
@@ -198,20 +318,10 @@ async def _load_versions(
 ) -> defaultdict[int, list[LoadedRecord[TermReport]]]:
     """Return the kept versions of a term's reports by student, oldest first."""
     versions = defaultdict(list)
-    for record in await load_records(session, TermReport, course=course, slot=term.id, history=True):
-        versions[record.row.student].append(record)
+    for kind in REPORT_TYPES:
+        for record in await load_records(session, kind, course=course, slot=term.id, history=True):
+            versions[record.row.student].append(record)
     return versions
-
-
-async def _list_expected(
-    session: Session, course: int, term: SchoolTerm, tutees: Sequence[TuteeRow]
-) -> set[int]:
-    """Return the students who should get a grade: those who were enrolled at the end of the term.
-
-    If there were none, as in a course that was set up after the term, the current students are returned.
-    """
-    rows = await session.query(list_term_students, course, term_end(term, session.zone))
-    return {row.student for row in rows} or {row.student for row in tutees if row.is_enrolled}
 
 
 async def load_term_sheet(
@@ -227,7 +337,7 @@ async def load_term_sheet(
         CannotDecryptError: They lack its key.
     """
     drafts = drafts or DraftStore(session, TermDraft, course, term.id)
-    tutees = await load_tutees(session, course)
+    tutees = await load_tutees(session, course, term)
     figures = await load_figures(session, course=course, term=term)
     if not figures.course.is_staff:
         raise InvalidInputError(_("Only the course's instructors can issue term grades."))
@@ -237,7 +347,8 @@ async def load_term_sheet(
         for row in tutees
     }
     versions = await _load_versions(session, course, term)
-    expected = await _list_expected(session, course, term, tutees)
+    term_students = await session.query(list_term_students, course, term_end(term, session.zone))
+    expected = {row.student for row in term_students}
     lines = []
     for row in sorted(tutees, key=lambda row: not row.is_enrolled):
         own = versions[row.student]
@@ -247,37 +358,94 @@ async def load_term_sheet(
         unresolved = tuple(work for work in figures.unresolved if work.student == row.student)
         if row.is_enrolled or is_expected or has_total or own or unresolved or drafts.text(row.student):
             issued = own[-1] if own else None
+            corrections = tuple(record for record in own if isinstance(record.content, TermCorrection))
             lines.append(
                 TermLine(
-                    row, is_expected, current, issued, find_replaced(own), queued[row.student], unresolved
+                    row,
+                    is_expected,
+                    current,
+                    issued,
+                    find_replaced(own),
+                    queued[row.student],
+                    unresolved,
+                    corrections,
                 )
             )
     groups = {line.tutee.tutor_group for line in lines} - {0}
     recipients = {group: await describe_tutor_group(session, group) for group in sorted(groups)}
-    return TermSheet(figures.course, term, tuple(lines), drafts, recipients, figures.warnings, figures.notes)
+    (style_row,) = await session.query(get_card_style, term.id)
+    saved = await load_record(session, SubjectCoefficient, course=course)
+    return TermSheet(
+        course=figures.course,
+        term=term,
+        lines=tuple(lines),
+        drafts=drafts,
+        recipients=recipients,
+        warnings=figures.warnings,
+        notes=figures.notes,
+        figures=figures,
+        style=style_row.style,
+        is_closed=term.id in await load_closed_terms(session),
+        coefficient=saved.content.coefficient if saved else DEFAULT_COEFFICIENT,
+        can_override_totals=session.supports(IssuedGrade),
+    )
+
+
+async def set_coefficient(session: Session, *, course: int, coefficient: int) -> WriteResult:
+    """Set a course's weight in the mean of a card, in hundredths. Issued grades keep theirs."""
+    return await save_record(session, SubjectCoefficient(coefficient), course=course)
 
 
 async def count_outdated(session: Session, book: Gradebook) -> dict[SchoolTerm, int]:
-    """Count, by term, the issued grades that conflict, or differ from the year's fully loaded gradebook."""
+    """Count, by term, the issued grades that conflict, or differ from the year's fully loaded gradebook.
+
+    In a closed term, a difference counts only if a grade was released after the report was issued.
+    """
     if not (book.terms and book.course.is_staff) or book.course.archived:
         return {}
-    records = await load_records(session, TermReport, course=book.course.course, skip_locked=True)
+    records = await _load_current_reports(session, book)
     if records and book.include_drafts:
         book = await load_gradebook(session, course=book.course.course)
+    closed = await load_closed_terms(session)
     counts = {}
     for term in book.terms:
         issued = [record for record in records if record.row.slot == term.id]
-        if issued and (students := await _find_outdated(session, book, term, issued)):
+        if issued and (
+            students := await _find_outdated(session, book, term, issued, is_closed=term.id in closed)
+        ):
             counts[term] = len(students)
     return counts
 
 
+async def _load_current_reports(session: Session, book: Gradebook) -> list[LoadedRecord[TermReport]]:
+    """Return the readable reports on a gradebook's students."""
+    students = tuple(line.student for line in book.lines)
+    rows = await session.query(list_current_reports, book.course.course, students)
+    reports = zip(rows, await decrypt_reports(session, rows), strict=True)
+    return [LoadedRecord(row, report) for row, report in reports if isinstance(report, TermReport)]
+
+
+def _differs(figures: CourseFigures, record: LoadedRecord[TermReport], *, is_closed: bool) -> bool:
+    student = record.row.student
+    report = record.content
+    current = figures.students.get(student)
+    if current is None:
+        return False
+    if is_closed:
+        return current.term != report.figures.term and figures.last_release(student) > record.row.timestamp
+    return figures.with_override(student, current, report.typed_total) != report.figures
+
+
 async def _find_outdated(
-    session: Session, book: Gradebook, term: SchoolTerm, issued: Sequence[LoadedRecord[TermReport]]
+    session: Session,
+    book: Gradebook,
+    term: SchoolTerm,
+    issued: Sequence[LoadedRecord[TermReport]],
+    *,
+    is_closed: bool,
 ) -> set[int]:
-    current = (await calculate_figures(session, book, term)).students
-    reported = {record.row.student: record.content.figures for record in issued}
-    students = {student for student, figures in reported.items() if current.get(student, figures) != figures}
+    figures = await calculate_figures(session, book, term)
+    students = {record.row.student for record in issued if _differs(figures, record, is_closed=is_closed)}
     if any(record.row.conflicting for record in issued):
         versions = await _load_versions(session, book.course.course, term)
         students |= {student for student, own in versions.items() if find_replaced(own)}
@@ -288,32 +456,101 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
     """Issue these students' grades exactly as `sheet` shows them. Without a quorum they wait in the outbox.
 
     It resolves the conflicts that `sheet` shows. A student whose tutor group has changed since is rejected.
+    In a closed term, only a grade that was never issued can be, and it is recorded as a correction.
 
     Raises:
         InvalidInputError: One of them has an obstacle. Nothing was issued.
     """
     reports = [_build_report(sheet, line) for line in lines]
-    if not sheet.course.archived:
+    if not sheet.course.archived or session.supports(TermCorrection):
         for line in lines:
             if sheet.drafts.rival(line.student):
                 await sheet.drafts.resolve(line.student, sheet.text(line))
         await sheet.drafts.save()
-    pairs = list(zip(lines, reports, strict=True))
-    edited_at = await session.edit_time()
-    writes = [await _prepare(session, sheet, line, report, edited_at) for line, report in pairs]
-    batch = await send_all(session, writes)
-    for (line, report), sent in zip(pairs, batch.sent, strict=True):
-        await remember_edit(
-            session, _queue_name(sheet.course.course, sheet.term.id, line.student), sent, report
-        )
-    return batch
+    return await _send_reports(session, sheet, list(zip(lines, reports, strict=True)))
 
 
 def _build_report(sheet: TermSheet, line: TermLine) -> TermReport:
+    if sheet.is_final(line):
+        raise InvalidInputError(
+            _("The term is closed."), location=line.tutee.name, hint=_("Choose Correct grade to change it.")
+        )
+    _require_no_obstacle(sheet, line)
+    report = sheet.report(line, sheet.text(line))
+    return _as_correction(report, _("Issued after the term was closed")) if sheet.is_closed else report
+
+
+def _require_no_obstacle(sheet: TermSheet, line: TermLine) -> None:
     if obstacle := sheet.obstacle(line):
         raise InvalidInputError(obstacle, location=line.tutee.name)
-    assert line.figures is not None
-    return TermReport(line.tutee.tutor_group, line.figures, *sheet.text(line).cleaned())
+
+
+def _as_correction(report: TermReport, reason: str) -> TermCorrection:
+    return TermCorrection(*astuple(replace(report, reason=reason)))
+
+
+async def correct_grade(
+    session: Session,
+    sheet: TermSheet,
+    line: TermLine,
+    *,
+    reason: str,
+    grade: str | None = None,
+    comment: str | None = None,
+) -> WriteResult:
+    """Correct a grade of a closed term, as after a resit, even for a leaver or an archived course.
+
+    Args:
+        reason: It is shown to the course's staff and the class teacher, and is not printed.
+        grade: Text as for an override, which keeps the issued attendance. "" takes the current figures of the
+            gradebook and the register instead, and None keeps the grade.
+        comment: None keeps the comment.
+
+    Raises:
+        InvalidInputError: The term is open, there is no reason, or the grade is invalid or has an obstacle.
+        CommandRejectedError: The user no longer teaches the course.
+    """
+    if not sheet.is_closed:
+        raise InvalidInputError(_("This term is still open."), hint=_("Change the grade and issue it again."))
+    reason = clean_line(reason)
+    if not 0 < len(reason) <= MAX_REASON_LENGTH:
+        raise InvalidInputError(_("Give a short reason for the correction, such as “August resit”."))
+    shown = sheet.text(line)
+    text = ReportText(
+        shown.override if grade is None else grade, shown.comment if comment is None else comment
+    )
+    report = sheet.report(line, text)
+    old = line.latest
+    is_recalculated = grade is not None and not report.override
+    if old is None or is_recalculated or not line.tutee.tutor_group:
+        _require_no_obstacle(sheet, line)
+    elif grade is None:
+        report = replace(old, comment=report.comment)
+    else:
+        report = replace(report, figures=replace(old.figures, year=report.figures.year))
+    report = replace(report, coefficient=(old or report).coefficient, tutor_group=line.tutee.tutor_group)
+    batch = await _send_reports(session, sheet, [(line, _as_correction(report, reason))])
+    batch.raise_if_rejected()
+    return batch.sent[0]
+
+
+async def _send_reports(
+    session: Session, sheet: TermSheet, pairs: Sequence[tuple[TermLine, TermReport]]
+) -> BatchResult:
+    """Send reports, and then the students' copies of those that were not rejected."""
+    course_id = sheet.course.course
+    edited_at = await session.edit_time()
+    batch = await send_all(
+        session, [await _prepare(session, sheet, line, report, edited_at) for line, report in pairs]
+    )
+    copies = []
+    for (line, report), sent in zip(pairs, batch.sent, strict=True):
+        await remember_edit(session, _queue_name(course_id, sheet.term.id, line.student), sent, report)
+        if session.supports(IssuedGrade) and sent.item.state is not ItemState.REJECTED:
+            address = RecordAddress(course_id, 0, line.student, sheet.term.id)
+            copies.append(await _prepare_copy(session, address, report, sent.record_id))
+    await send_all(session, copies)
+    return batch
 
 
 async def _prepare(
@@ -329,13 +566,41 @@ async def _prepare(
     return BatchWrite(build, record_label(report.TYPE), line.tutee.name)
 
 
+async def _prepare_copy(
+    session: Session, address: RecordAddress, report: TermReport, report_id: int
+) -> BatchWrite:
+    encrypt = await prepare_save(session, report.for_student(), address, None, release=True)
+    label = record_label(IssuedGrade.TYPE)
+    return BatchWrite(lambda command_id: replace(encrypt(command_id), parts=(report_id,)), label, label)
+
+
+async def share_issued_grades(session: Session, book: Gradebook) -> None:
+    """Give a gradebook's students the copies of their issued grades that they lack.
+
+    A copy is missing if the grade was issued before rules version 3, or if issuing was interrupted. Nothing
+    is written while commands wait in the outbox, because the copies may be among them.
+    """
+    if not (book.terms and book.course.is_staff and session.supports(IssuedGrade)) or await session.pending():
+        return
+    course_id = book.course.course
+    rows = await session.query(list_issued_grades, course_id, tuple(line.student for line in book.lines))
+    shared = {(row.student, row.slot) for row in rows}
+    copies = []
+    for record in await _load_current_reports(session, book):
+        row = record.row
+        if (row.student, row.slot) not in shared:
+            address = RecordAddress(course_id, 0, row.student, row.slot)
+            copies.append(await _prepare_copy(session, address, record.content, row.item))
+    await send_all(session, copies)
+
+
 async def withdraw_reports(
     session: Session, sheet: TermSheet, lines: Sequence[TermLine]
 ) -> list[WriteResult]:
     """Withdraw these students' issued or waiting grades. Comments stay as drafts. Signed cards stay too.
 
     Raises:
-        CommandRejectedError: The course is archived.
+        CommandRejectedError: The term is closed.
     """
     for line in lines:
         if line.latest and sheet.drafts.text(line.student) is None:

@@ -1,52 +1,110 @@
-"""The PDF of a report card. It is for parents, and uses no colour or shading."""
+"""The PDF of a report card: a table with a row per subject. It is for parents, and uses no shading.
+
+Each row is a block of its own, so a long card breaks between subjects and repeats the table's heading.
+"""
+
+import base64
+from collections.abc import Sequence
+from datetime import date
+from typing import Final, NamedTuple
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.page_blocks import cell, line, prose, row, typeset
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.report_cards.card_table import table_rows, term_mean, with_table
+from lms_desktop.client.report_cards.marks import weighted_mean
 from lms_desktop.client.report_cards.wording import (
-    describe_results,
-    format_attendance,
+    describe_missing,
+    describe_scale,
+    format_class_attendance,
     format_code,
-    format_grade,
+    format_mark,
+    format_position,
     format_signing,
     format_term_dates,
+    subject_grade,
 )
-from lms_desktop.i18n import _
-from lms_desktop.school.report_cards.cards import CardSubject, CardText
+from lms_desktop.i18n import _, format_formal_date, is_right_to_left, override_language, pgettext
+from lms_desktop.school.report_cards.card_style import CardScale
+from lms_desktop.school.report_cards.cards import CardMark, CardSubject, CardTable, CardText
+from lms_desktop.text.bidi import is_paragraph_rtl
 
 SIZE_STEP = 16_384
 """A card's PDF is padded to a multiple of this many bytes.
 
 Every computer can see a file's size, which could otherwise reveal details such as a line about absences.
 """
-_RULE = "border-top: 1px solid black"
+LOGO_SIDE_PX: Final = 64
+# Widths are in per cent of the page's.
+SUBJECT_WIDTH: Final = 22
+MIN_COMMENT_WIDTH: Final = 34
+CHARACTER_WIDTH: Final = 1.1
+MAX_SIDE_COMMENT_LENGTH: Final = 200
+"""A longer comment goes below its subject's marks, across the whole page."""
+_RULE: Final = "border-top: 1px solid black"
+_TEXT: Final = "font-size: 8pt"
+_STRONG: Final = f"{_TEXT}; font-weight: bold"
+_SMALL: Final = "font-size: 7pt"
 
 
-async def render_card(
-    text: CardText, code: int, signer: str, signed: int, zone: str, *, counts_excused: bool = False
+class _MarkColumn(NamedTuple):
+    """A column between the subjects and the comments, with one of `cells` for each subject."""
+
+    heading: str
+    cells: Sequence[str]
+    mean: str = ""
+    style: str = _TEXT
+
+    @property
+    def width(self) -> float:
+        """Enough for the longest word of the heading or mean, and for a mark with a short level."""
+        word = max(map(len, f"{self.heading} {self.mean}".split()), default=0)
+        return 1.5 + CHARACTER_WIDTH * min(max(word, 5, *map(len, self.cells)), 11)
+
+
+async def render_card(  # noqa: PLR0913
+    text: CardText,
+    code: int,
+    signer: str,
+    signed: int,
+    zone: str,
+    *,
+    counts_excused: bool = False,
+    logo: bytes = b"",
+    course_scales: Sequence[str] = (),
 ) -> bytes:
-    """Return a card as an unsigned PDF. `signed` is in Unix ms, and `counts_excused` is as in `ReportCard`.
+    """Return a card as an unsigned PDF, in the language of the enclosing `printout_language`.
+
+    `signed` is in Unix ms, `counts_excused` is as in `ReportCard`, and `logo` as in `CardStyleSet`.
+    `course_scales` is the result of `describe_course_scales`.
 
     Raises:
         InvalidInputError: This computer has no font for one of its characters.
         FileWriteError: The layout failed.
     """
+    text = with_table(text)
+    table = text.table
+    assert table is not None
+    heading, *rows = _table_blocks(text, _columns(text, table, counts_excused=counts_excused))
     blocks = [
-        _heading(text, counts_excused=counts_excused),
-        *(_subject(subject, counts_excused=counts_excused) for subject in text.subjects if subject.figures),
-        _not_issued([subject for subject in text.subjects if not subject.figures]),
-        text.comment and _section(_("Form tutor's comment"), _paragraphs(text.comment)),
-        _signature(format_signing(signer, signed, zone), code),
+        _heading(text, table, logo) + _facts(text, table, counts_excused=counts_excused),
+        heading + rows[0],
+        *rows[1:],
+        _key(text, table, course_scales),
+        text.comment and line(_("Class teacher's comment"), _STRONG) + prose(text.comment, _TEXT),
+        _signatures(format_signing(signer, signed, zone), code),
     ]
-    footer = " · ".join((text.student, text.term, format_code(code)))
+    footer = " · ".join((format_code(code), text.student, text.term))
     title = " · ".join((_("Report card"), text.student, text.term))
-    pages = await typeset(title, [blocks], footer=footer)
+    pages = await typeset(title, [blocks], footer=footer, table_headings=dict.fromkeys(rows[1:], heading))
     if pages.missing_glyphs:
-        raise InvalidInputError(
-            _("This computer has no font for these characters: {characters}").format(
-                characters=" ".join(pages.missing_glyphs[:20])
-            ),
-            hint=_("Use another computer, or have them removed from the comment."),
-        )
+        with override_language(None):
+            raise InvalidInputError(
+                _("This computer has no font for these characters: {characters}").format(
+                    characters=" ".join(pages.missing_glyphs[:20])
+                ),
+                hint=_("Use another computer, or have them removed from the comment."),
+            )
     return _pad(pages.pdf)
 
 
@@ -57,54 +115,171 @@ def _pad(pdf: bytes) -> bytes:
     return pdf[:end] + b"%" + b" " * spaces + b"\n" + pdf[end:]
 
 
-def _paragraphs(text: str) -> str:
-    return prose(text, "margin-top: 6px")
+def _heading(text: CardText, table: CardTable, logo: bytes) -> str:
+    name, _newline, details = (table.style.heading or text.school).partition("\n")
+    school = line(name, "font-size: 12pt; font-weight: bold") + line(details, _TEXT)
+    title = line(_("Report card"), "font-size: 14pt; font-weight: bold", at_end=True)
+    title += line(text.term, at_end=True)
+    style = "padding-bottom: 6px"
+    if not logo:
+        return row(cell(school, 64, style), cell(title, 36, style))
+    source = f"data:image/jpeg;base64,{base64.b64encode(logo).decode()}"
+    image = f'<div align="center"><img src="{source}" width="{LOGO_SIDE_PX}" height="{LOGO_SIDE_PX}"></div>'
+    return row(cell(image, 12, style), cell(school, 52, style), cell(title, 36, style))
 
 
-def _small(text: str) -> str:
-    return line(text, "margin-top: 2px; font-size: 8.5pt")
+def _facts(text: CardText, table: CardTable, *, counts_excused: bool) -> str:
+    def fact(name: str, value: str, style: str = _TEXT) -> str:
+        return value and line(
+            _("{name}: {value}").format(name=name, value=value), f"margin-top: 2px; {style}"
+        )
+
+    next_term = format_formal_date(date.fromordinal(table.next_term)) if table.next_term else ""
+    student = fact(_("Student"), text.student, _STRONG)
+    student += fact(_("Student number"), table.student_number)
+    student += fact(_("Class"), text.group)
+    term = fact(_("Dates"), format_term_dates(text))
+    term += fact(_("Next term begins"), next_term)
+    term += fact(_("Class position"), format_position(table.position))
+    attendance = fact(_("Attendance"), format_class_attendance(text, counts_excused=counts_excused))
+    return row(cell(student, 44), cell("", 2), cell(term, 54)) + attendance
 
 
-def _section(title: str, body: str, grade: str = "") -> str:
-    """Return a block below a rule, with the grade opposite its title."""
-    strong = "font-size: 11pt; font-weight: bold"
-    style = f"{_RULE}; padding-top: 6px"
-    return row(cell(line(title, strong), 68, style), cell(line(grade, strong, at_end=True), 32, style)) + body
+def _columns(text: CardText, table: CardTable, *, counts_excused: bool) -> list[_MarkColumn]:
+    """Return this term's column, and those of the others that have any content."""
+    style = table.style
+    rows = table_rows(text)
+    marks = [own for _subject, own in rows]
+    coefficients = [own.coefficient for own in marks]
 
+    def column(heading: str, cells: Sequence[CardMark], *, has_mean: bool = True) -> _MarkColumn:
+        mean = weighted_mean(style, zip(cells, coefficients, strict=True)) if has_mean else CardMark()
+        *texts, mean_text = (
+            format_mark(mark, with_unit=style.scale is CardScale.COURSE) for mark in (*cells, mean)
+        )
+        return _MarkColumn(heading, texts, mean_text)
 
-def _heading(text: CardText, *, counts_excused: bool) -> str:
-    facts = (
-        (_("Student"), line(text.student, "font-weight: bold")),
-        (_("Class"), line(text.group)),
-        (_("Term"), line(text.term)),
-        (_("Dates"), line(format_term_dates(text))),
-        (_("Attendance"), line(format_attendance(text.attendance, counts_excused=counts_excused))),
+    def extra_column(heading: str, cells: Sequence[CardMark]) -> _MarkColumn:
+        """Its mean is printed only if it covers the subjects of the term's mean, beside which it stands."""
+        pairs = zip(cells, marks, strict=True)
+        return column(
+            heading,
+            cells,
+            has_mean=all(mark.value is not None or own.current.value is None for mark, own in pairs),
+        )
+
+    *earlier, current = (
+        column(name, [own.terms[number] for own in marks]) for number, name in enumerate(table.terms)
     )
-    style = "padding-top: 3px"
-    rows = "".join(row(cell(line(name), 18, style), cell(value, 82, style)) for name, value in facts if value)
-    title = line(_("Report card"), "margin-bottom: 6px; font-size: 19pt; font-weight: bold")
-    return line(text.school, "font-size: 12pt") + title + rows
+    grades = [
+        grade or subject_grade(subject) for grade, subject in zip(current.cells, text.subjects, strict=False)
+    ]
+    current = current._replace(cells=grades + [""] * len(table.former_subjects), style=_STRONG)
+    columns = [
+        _MarkColumn(_("Coeff."), list(map(format_points, coefficients)) if style.uses_coefficients else []),
+        *earlier,
+        current,
+        extra_column(_("Year so far"), [own.year for own in marks]),
+        extra_column(_("Class mean"), [own.class_mean for own in marks]),
+        _MarkColumn(
+            _("Present"), [_attended(subject, counts_excused=counts_excused) for subject, _own in rows]
+        ),
+    ]
+    return [each for each in columns if each is current or any(each.cells)]
 
 
-def _subject(subject: CardSubject, *, counts_excused: bool) -> str:
-    assert subject.figures is not None
-    teacher = _("Teacher: {name}").format(name=subject.teacher)
-    results = " · ".join(filter(None, (teacher, describe_results(subject.figures))))
-    attendance = format_attendance(subject.figures.attendance, counts_excused=counts_excused)
-    body = _small(results) + _small(attendance) + _paragraphs(subject.comment)
-    return _section(subject.title, body, format_grade(subject.figures, subject.override))
+def _attended(subject: CardSubject, *, counts_excused: bool) -> str:
+    if subject.figures is None:
+        return ""
+    counts = subject.figures.attendance
+    lessons = counts.expected + counts.excused if counts_excused else counts.expected
+    return f"{counts.attended}/{lessons}" if lessons else ""
 
 
-def _not_issued(subjects: list[CardSubject]) -> str:
-    lines = "".join(line(f"{subject.title} ({subject.teacher})", "margin-top: 3px") for subject in subjects)
-    return lines and _section(_("Subjects without a grade yet"), lines)
+def _table_blocks(text: CardText, columns: Sequence[_MarkColumn]) -> list[str]:
+    """Return the heading, a row for each subject, and the row of means.
+
+    Comments have a column if the marks leave room for one. Otherwise each goes below its marks.
+    """
+    wanted = sum(column.width for column in columns)
+    shrinkage = min(1, (100 - SUBJECT_WIDTH) / wanted)
+    widths = [round(column.width * shrinkage) for column in columns]
+    rest = 100 - sum(widths)
+    has_comment_column = rest - SUBJECT_WIDTH >= MIN_COMMENT_WIDTH
+
+    def table_row(subject: str, marks: Sequence[str], comment: str, *, is_heading: bool = False) -> str:
+        style = f"{_RULE}; padding: 3px 2px {3 if is_heading else 0}px 2px"
+        middle = [cell(mark, width, style) for mark, width in zip(marks, widths, strict=True)]
+        if has_comment_column:
+            return row(
+                cell(subject, SUBJECT_WIDTH, style), *middle, cell(comment, rest - SUBJECT_WIDTH, style)
+            )
+        return row(cell(subject, rest, style), *middle)
+
+    small_strong = f"{_SMALL}; font-weight: bold"
+    headings = [line(column.heading, small_strong) for column in columns]
+    blocks = [
+        table_row(
+            line(pgettext("report card", "Subject"), small_strong),
+            headings,
+            line(_("Comment"), small_strong),
+            is_heading=True,
+        )
+    ]
+    for number, (subject, _marks) in enumerate(table_rows(text)):
+        title = line(subject.title, _STRONG)
+        marks = [line(column.cells[number] or "–", column.style) for column in columns]
+        remarks = [subject.comment, describe_missing(subject.figures) if subject.figures else ""]
+        if has_comment_column and len(subject.comment) <= MAX_SIDE_COMMENT_LENGTH:
+            blocks.append(table_row(title + line(subject.teacher, _SMALL), marks, _remarks(remarks)))
+        else:
+            below = row(cell(_remarks([*remarks, subject.teacher]), style="padding: 1px 2px 0 2px"))
+            blocks.append(table_row(title, marks, "") + below)
+    means = [line(column.mean, column.style) for column in columns]
+    return [*blocks, table_row(line(_("Mean"), _STRONG), means, "")]
 
 
-def _signature(signing: str, code: int) -> str:
-    room = row(cell("", style="padding-top: 34px"))
-    style = f"{_RULE}; padding-top: 2px; padding-bottom: 10px"
-    tutor = cell(_small(_("Signature of the form tutor")), 46, style)
-    parent = cell(_small(_("Signature of a parent or guardian")), 46, style)
+def _remarks(parts: Sequence[str]) -> str:
+    """Join a comment and its notes, on one line unless their directions differ."""
+    directions = {is_paragraph_rtl(part, in_rtl=is_right_to_left()) for part in parts if part}
+    separator = "\n" if len(directions) > 1 else " · "
+    return prose(separator.join(filter(None, parts)), "font-size: 7.5pt")
+
+
+def _key(text: CardText, table: CardTable, course_scales: Sequence[str]) -> str:
+    """Return the key to the grades, with this term's total and what its mean leaves out."""
+    total = 0
+    weights = 0
+    left_out = []
+    for subject in text.subjects:
+        if subject.marks and subject.marks.current.value is not None:
+            total += subject.marks.current.value * subject.marks.coefficient
+            weights += subject.marks.coefficient
+        else:
+            left_out.append(subject.title)
+    sentences = []
+    if weights:
+        maximum = weights * term_mean(text).out_of
+        fraction = f"{format_points((total + 50) // 100)}/{format_points(maximum)}"
+        sentences.append(_("This term's total: {total}.").format(total=fraction))
+    if left_out:
+        sentences.append(_("Not in this term's mean: {subjects}.").format(subjects=", ".join(left_out)))
+    if any(marks.year.value is not None for _subject, marks in table_rows(text)):
+        sentences.append(_("Each subject calculates its year's total by its own rules, before rounding."))
+    scales = f"{describe_scale(table.style)} {'; '.join(course_scales)}".strip()
+    key = line(" ".join(sentences), _SMALL) + line(scales, _SMALL)
+    return row(cell(key + prose(table.style.note, _SMALL), style=f"{_RULE}; padding-top: 4px"))
+
+
+def _signatures(signing: str, code: int) -> str:
+    room = row(cell("", style="padding-top: 14px"))
+    style = f"{_RULE}; padding-top: 2px; padding-bottom: 6px"
+    names = (
+        _("Signature of the class teacher"),
+        _("Signature of the head of school"),
+        _("Signature of a parent or guardian"),
+    )
+    teacher, head, parent = (cell(line(name, _SMALL), 30, style) for name in names)
     number = _("Card number {code}. The school can confirm this card from its number.")
-    notes = _small(signing) + _small(number.format(code=format_code(code)))
-    return room + row(tutor, cell("", 8), parent) + notes
+    notes = line(signing, _SMALL) + line(number.format(code=format_code(code)), _SMALL)
+    return room + row(teacher, cell("", 5), head, cell("", 5), parent) + notes

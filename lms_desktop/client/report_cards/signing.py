@@ -4,11 +4,14 @@ import asyncio
 import hashlib
 import secrets
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.batch import commit, require_online
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.courses.scheme import load_latest_scheme
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.records import (
     LoadedRecord,
@@ -22,6 +25,7 @@ from lms_desktop.client.records import (
 from lms_desktop.client.release_keys import (
     member_recipient,
 )
+from lms_desktop.client.report_cards.card_table import table_rows
 from lms_desktop.client.report_cards.class_cards import (
     CardLine,
     CardSheet,
@@ -30,11 +34,14 @@ from lms_desktop.client.report_cards.class_cards import (
 )
 from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.client.report_cards.pdf import render_card
+from lms_desktop.client.report_cards.wording import describe_course_scales
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.locales import printout_language
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.records import get_records
-from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSeal, ReportCard
+from lms_desktop.school.report_cards.card_style import CardScale
+from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSeal, CardText, ReportCard
 from lms_desktop.trust.grade_reports import GradeReport
 
 
@@ -77,14 +84,38 @@ async def sign_cards(
     return result
 
 
+async def _load_schemes(session: Session, text: CardText) -> dict[int, GradingScheme]:
+    """Return the readable grading schemes of a card's courses, if it prints their own grades."""
+    schemes = {}
+    if text.table and text.table.style.scale is CardScale.COURSE:
+        for _subject, marks in table_rows(text):
+            with suppress(CannotDecryptError):
+                _version, scheme = await load_latest_scheme(session, marks.course)
+                schemes[marks.course] = scheme
+    return schemes
+
+
 async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tuple[ReportCard, bytes]:
     text = sheet.card_text(line)
     lowest = 10 ** (CODE_DIGITS - 1)
     code = lowest + secrets.randbelow(9 * lowest)
     now = await session.now_ms()
     counts_excused = new_cards_count_excused(session)
-    pdf = await render_card(text, code, session.person.name, now, session.zone, counts_excused=counts_excused)
-    summary = ((_("School"), text.school), (_("Student"), text.student), (_("Term"), text.term))
+    if sheet.is_closed and line.card:
+        counts_excused = line.card.content.counts_excused
+    schemes = await _load_schemes(session, text)
+    with printout_language(session.school_locale):
+        pdf = await render_card(
+            text,
+            code,
+            session.person.name,
+            now,
+            session.zone,
+            counts_excused=counts_excused,
+            logo=sheet.layout.logo,
+            course_scales=describe_course_scales(text, schemes),
+        )
+        summary = ((_("School"), text.school), (_("Student"), text.student), (_("Term"), text.term))
     report = GradeReport(
         session.person.number, sheet.course.course, hashlib.sha256(pdf).digest(), summary, code
     )

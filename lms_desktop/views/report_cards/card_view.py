@@ -13,10 +13,16 @@ from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import checking
 from lms_desktop.client.report_cards.checking import CardCheck, CardVerdict
-from lms_desktop.client.report_cards.own_cards import card_file_name, load_own_card, mark_card_seen
+from lms_desktop.client.report_cards.own_cards import (
+    OwnCard,
+    card_file_name,
+    load_own_card,
+    load_own_cards,
+    mark_card_seen,
+)
 from lms_desktop.client.report_cards.wording import (
     card_facts,
-    describe_figures,
+    describe_subject,
     format_signing,
     subject_grade,
 )
@@ -28,14 +34,17 @@ from lms_desktop.views.widgets.common import (
     Banner,
     Card,
     ElidedLabel,
+    EmptyState,
     ScrollPage,
     button,
     clear_layout,
     hbox,
     label,
+    list_row,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, form_field, line_edit
+from lms_desktop.views.widgets.lists import ListCard
 
 PAGE_WIDTH = 820
 _TONES = {CardVerdict.GENUINE: "success", CardVerdict.REPLACED: "warning"}
@@ -46,7 +55,7 @@ def subject_card(subject: CardSubject, *, counts_excused: bool) -> Card:
     heading = hbox(
         label(subject.title, "strong", wrap=True), label(subject_grade(subject), "strong"), stretch=0
     )
-    figures = describe_figures(subject.figures, counts_excused=counts_excused) if subject.figures else ""
+    figures = describe_subject(subject, counts_excused=counts_excused)
     details = (subject.teacher, figures)
     panel = Card(heading, label(" · ".join(filter(None, details)), "small", wrap=True), gap=4, padding=12)
     if subject.comment:
@@ -59,13 +68,40 @@ def _facts_card(facts: Sequence[tuple[str, str]]) -> Card:
     return Card(*(label(line, wrap=True, selectable=True) for line in lines), gap=4, padding=12)
 
 
-def _card_panels(card: ReportCard, zone: str) -> list[Card]:
+def card_panels(card: ReportCard, zone: str) -> list[Card]:
+    """Build the panels that show a signed card."""
     panels = [_facts_card(card_facts(card, zone))]
     panels += [subject_card(subject, counts_excused=card.counts_excused) for subject in card.text.subjects]
     if card.text.comment:
         comment = label(card.text.comment, wrap=True, selectable=True)
-        panels.append(Card(label(_("Form tutor's comment"), "strong"), comment, gap=4, padding=12))
+        panels.append(Card(label(_("Class teacher's comment"), "strong"), comment, gap=4, padding=12))
     return panels
+
+
+class OwnCardListPage(Page):
+    """The Report cards tab of a student's class. It lists their cards of every year."""
+
+    reload_on = Changes.GRADES
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._list = vbox()
+        self.set_content(ScrollPage(self._list, None))
+
+    async def load(self) -> None:
+        cards = await load_own_cards(self.session)
+        clear_layout(self._list)
+        if cards:
+            self._list.addWidget(ListCard("own_cards", _("Report cards"), cards, self._build_row))
+        else:
+            hint = _("They appear here when your class teacher releases them.")
+            self._list.addWidget(Card(EmptyState("file", _("No report cards yet"), hint)))
+
+    def _build_row(self, card: OwnCard) -> QWidget:
+        route = Route("report_card", card.row.slot, card.title)
+        return list_row(
+            f"own_cards.{route.key}", card.title, "", on_click=lambda: self.context.navigate(route)
+        )
 
 
 class OwnCardPage(Page):
@@ -92,12 +128,14 @@ class OwnCardPage(Page):
     async def load(self) -> None:
         card = await load_own_card(self.session, self._term)
         if card is None:
-            raise InvalidInputError(_("This report card is not available."), hint=_("Ask your form tutor."))
+            raise InvalidInputError(
+                _("This report card is not available."), hint=_("Ask your class teacher.")
+            )
         if not self.is_loaded or card != self._card:
             self._card = card
             self._subtitle.set_full_text(f"{card.text.student} · {card.text.term}")
             clear_layout(self._panels)
-            self._panels.addLayout(vbox(*_card_panels(card, self.context.zone), gap=10))
+            self._panels.addLayout(vbox(*card_panels(card, self.context.zone), gap=10))
             await mark_card_seen(self.session, self._term)
 
     def _choose(self) -> None:
@@ -169,7 +207,7 @@ class CheckCardDialog(Dialog):
                 facts += [(_("Class"), check.group), (_("Signature"), signing)]
             parts.append(_facts_card(facts))
             if card is not None:
-                parts += _card_panels(card, self._session.zone)
+                parts += card_panels(card, self._session.zone)
             elif is_paper:
                 hint = _("To compare the grades too, ask an instructor of {group} to check this number.")
                 parts.append(label(hint.format(group=check.group), "muted", wrap=True))

@@ -1,33 +1,37 @@
 """The Report cards tab: a table of students by subjects, with comments, printing and release.
 
 The tab belongs to a tutor group, the course whose instructors sign a class's report cards. Here "tutor" means
-that form tutor (homeroom teacher), not the AI tutor.
+that class teacher (homeroom teacher), not the AI tutor.
 """
 
 from __future__ import annotations
 
-import asyncio
-import io
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name, summarize_names
-from lms_desktop.client.gradebook.reports import merge_reports
-from lms_desktop.client.records import read_blob
 from lms_desktop.client.release_keys import (
     describe_skipped,
 )
-from lms_desktop.client.report_cards import class_cards, signing
+from lms_desktop.client.report_cards import class_cards, class_files, signing
+from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.class_cards import (
     CardLine,
     CardSheet,
     CardState,
     new_cards_count_excused,
 )
-from lms_desktop.client.report_cards.wording import describe_card_changes, format_attendance, format_grade
+from lms_desktop.client.report_cards.figures import load_report_terms
+from lms_desktop.client.report_cards.outdated import describe_outdated
+from lms_desktop.client.report_cards.wording import (
+    describe_card_changes,
+    describe_correction,
+    format_class_attendance,
+    format_mark,
+    overall_results,
+)
 from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
@@ -74,7 +78,7 @@ _STATES = {
 
 
 class ReportCardsPage(Page):
-    """The page on which a form tutor comments on, prints and releases a class's report cards.
+    """The page on which a class teacher comments on, prints and releases a class's report cards.
 
     Its actions apply to the whole class. Those in the Selected menu apply to the selected students.
     """
@@ -85,6 +89,7 @@ class ReportCardsPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._course = route.key
+        self._linked_term_id: int | None = route.item if route.name == "report_cards" else None
         self._sheet: CardSheet | None = None
         self._headings: list[tuple[int, str]] = []
         self._shown_subjects: tuple[tuple[CardSubject, ...], bool] | None = None
@@ -146,7 +151,12 @@ class ReportCardsPage(Page):
                     _("Print &double-sided ..."),
                     lambda: self._print(everyone(), is_duplex=True),
                 ),
-                ("save", "download", _("&Save as PDF ..."), lambda: self._choose_folder(everyone())),
+                (
+                    "save",
+                    "download",
+                    _("&Save as PDF ..."),
+                    lambda: self._choose_folder(everyone(), is_class=True),
+                ),
             ],
         )
         self._release_all = button(
@@ -160,16 +170,16 @@ class ReportCardsPage(Page):
     def _build_side(self) -> ScrollPage:
         self._name = ElidedLabel("", "section")
         self._editor = ReportCommentEditor(
-            "report_cards", _("Form tutor's &comment"), self.context, self._course
+            "report_cards", _("Class teacher's &comment"), self.context, self._course
         )
         self._editor.field.setMaximumHeight(COMMENT_HEIGHT)
         self._editor.edited.connect(self._show_edits)
         self._editor.saved.connect(self._show_edits)
         self._problem = Banner("", "warning")
-        self._attendance = label("", wrap=True)
+        self._summary = label("", wrap=True)
         self._subjects = vbox(gap=8)
         self._side = ScrollPage(
-            self._name, self._editor, self._problem, self._attendance, self._subjects, None, gap=8, padding=0
+            self._name, self._editor, self._problem, self._summary, self._subjects, None, gap=8, padding=0
         )
         self._side.setFixedWidth(SIDE_WIDTH)
         return self._side
@@ -181,8 +191,8 @@ class ReportCardsPage(Page):
         return self._sheet
 
     async def load(self) -> None:
-        preferred = await class_cards.find_last_term(self.session, self._course)
-        term = self._term.show_terms(await load_terms(self.session), preferred)
+        preferred = self._linked_term_id or await class_cards.find_last_term(self.session, self._course)
+        term = self._term.show_terms(await load_report_terms(self.session, self._course), preferred)
         comments = self._sheet.comments if self._sheet and self._sheet.term.id == term.id else None
         sheet = await class_cards.load_card_sheet(
             self.session, course=self._course, term=term, comments=comments
@@ -196,8 +206,15 @@ class ReportCardsPage(Page):
             self.table.set_columns(self._columns())
         if sheet.lines and self.table.selected_row() is None:
             self.table.select(sheet.lines[0].student)
-        set_visible(self._release_all, not sheet.course.archived)
-        warnings = (self._describe_missing(), self._describe_earlier_cards(), sheet.warning)
+        set_visible(
+            self._release_all, any(line.can_sign for line in sheet.lines) or not sheet.course.archived
+        )
+        warnings = (
+            self._describe_missing(),
+            self._describe_earlier_cards(),
+            self._describe_earlier_style(),
+            sheet.warning,
+        )
         self._missing.set_message(" ".join(filter(None, warnings)), "warning")
         self._show_edits()
         if comments is None:
@@ -212,7 +229,7 @@ class ReportCardsPage(Page):
         subjects: list[Column[CardLine]] = [
             Column(
                 title if len(title) <= limit else f"{title[: limit - 1]}…",
-                partial(_cell_text, course),
+                partial(self._cell_text, course),
                 90,
                 tone=partial(_cell_tone, course),
                 tip=partial(self._cell_tip, course),
@@ -234,6 +251,14 @@ class ReportCardsPage(Page):
     def _badge(self, line: CardLine) -> tuple[str, str]:
         return _STATES[self.sheet.state(line)]
 
+    def _cell_text(self, course: int, line: CardLine) -> str:
+        cell = line.cells.get(course)
+        if cell is None:
+            return ""
+        if cell.report is not None:
+            return format_mark(report_mark(self.sheet.layout.style, cell.report)) or _("No grade")
+        return _("Unreadable") if cell.is_unreadable else pgettext("term grade", "Missing")
+
     def _cell_tip(self, course: int, line: CardLine) -> str:
         subject = self.sheet.subjects.get(course)
         return f"{subject.title} · {subject.teachers}" if subject else ""
@@ -241,7 +266,7 @@ class ReportCardsPage(Page):
     def _describe_missing(self) -> str:
         sheet = self.sheet
         if not sheet.lines:
-            return "" if sheet.course.archived else _("No student has this course as their only tutor group.")
+            return "" if sheet.course.archived else _("No student gets this term's card from this class.")
         late = [
             _("{course} ({names})").format(course=subject.title, names=subject.teachers)
             for course, subject in sheet.subjects.items()
@@ -262,15 +287,24 @@ class ReportCardsPage(Page):
         sheet = self.sheet
         rival = sheet.comments.rival(line.student)
         self._editor.show_text(
-            sheet.comments, line.student, sheet.comment(line), rival, can_edit=line.can_sign
+            sheet.comments,
+            line.student,
+            sheet.comment(line),
+            rival,
+            can_edit=line.can_sign and not sheet.is_final(line),
         )
         self._name.set_full_text(line.tutee.name)
         self._problem.set_message(self._describe_problem(line), "warning")
-        text = line.card.content.text if line.card and not line.can_sign else sheet.card_text(line)
+        text = sheet.card_text(line)
         counts_excused = new_cards_count_excused(self.session)
         if line.card and sheet.state(line) is not CardState.OUT_OF_DATE:
+            text = line.card.content.text
             counts_excused = line.card.content.counts_excused
-        self._attendance.setText(format_attendance(text.attendance, counts_excused=counts_excused))
+        results = [
+            _("{name}: {value}").format(name=name, value=value) for name, value in overall_results(text)
+        ]
+        attendance = format_class_attendance(text, counts_excused=counts_excused)
+        self._summary.setText("\n".join(filter(None, (*results, attendance))))
         if (text.subjects, counts_excused) != self._shown_subjects:
             self._shown_subjects = (text.subjects, counts_excused)
             clear_layout(self._subjects)
@@ -282,10 +316,15 @@ class ReportCardsPage(Page):
         problems = [self.sheet.obstacle(line) if line.can_sign else ""]
         if line.card and state is CardState.OUT_OF_DATE:
             problems += describe_card_changes(line.card.content.text, self.sheet.card_text(line))
+            problems += [
+                describe_correction(cell.author_name, self._cell_text(course_id, line), cell.report.reason)
+                for course_id, cell in line.cells.items()
+                if cell.report and cell.report.reason
+            ]
             problems.append(_("Print or release the card again."))
         if self._sees_earlier_card(line):
             problems.append(_("The student still sees the earlier card."))
-        return " ".join(filter(None, problems))
+        return "\n".join(filter(None, problems))
 
     def _sees_earlier_card(self, line: CardLine) -> bool:
         return line.is_visible and self.sheet.state(line) is not CardState.RELEASED
@@ -295,6 +334,16 @@ class ReportCardsPage(Page):
         text = ngettext(
             "{n} student still sees an earlier card. Release the new one.",
             "{n} students still see an earlier card. Release the new ones.",
+            n,
+        )
+        return text.format(n=n) if n else ""
+
+    def _describe_earlier_style(self) -> str:
+        n = sum(map(self.sheet.has_earlier_style, self.sheet.lines))
+        text = ngettext(
+            "{n} card was signed with earlier settings. To use the new ones, withdraw it and print it again.",
+            "{n} cards were signed with earlier settings. To use the new ones, withdraw them and print them "
+            "again.",
             n,
         )
         return text.format(n=n) if n else ""
@@ -313,16 +362,22 @@ class ReportCardsPage(Page):
             return
         self._editor.save()
         prompt = prompt._replace(title=prompt.title.format(n=len(lines)))
-        SignCardsDialog(self, self.context, self.sheet, lines, prompt, finish).open()
+        sheet = self.sheet
+
+        async def open_dialog() -> None:
+            outdated = await describe_outdated(self.session, sheet, lines)
+            dialog = SignCardsDialog(self, self.context, sheet, lines, prompt, finish)
+            dialog.warn_of_outdated(outdated)
+            dialog.open()
+
+        self.tasks.start(open_dialog(), key="sign", busy=self._release_all)
 
     def _print(self, lines: Sequence[CardLine], *, is_duplex: bool = False) -> None:
-        async def open_print_dialog(files: list[bytes]) -> None:
-            data = await asyncio.to_thread(merge_reports, map(io.BytesIO, files), is_duplex=is_duplex)
-            await print_pdf(self, data, _("Report cards"), tasks=self.tasks, messages=self.messages)
-
         async def finish(signed: signing.SignedCards) -> None:
-            files = [await read_blob(self.session, record.content.blob) for _line, record in signed.cards]
-            self.tasks.start(open_print_dialog(files))
+            data = await class_files.merge_cards(self.session, signed, is_duplex=is_duplex)
+            self.tasks.start(
+                print_pdf(self, data, _("Report cards"), tasks=self.tasks, messages=self.messages)
+            )
 
         prompt = ConfirmPrompt(
             ngettext("Print {n} report card", "Print {n} report cards", len(lines)),
@@ -331,18 +386,24 @@ class ReportCardsPage(Page):
         )
         self._sign(lines, prompt, finish)
 
-    def _choose_folder(self, lines: Sequence[CardLine]) -> None:
-        choose_folder(self, _("Save report cards"), partial(self._save, lines))
+    def _choose_folder(self, lines: Sequence[CardLine], *, is_class: bool = False) -> None:
+        choose_folder(self, _("Save report cards"), partial(self._save, lines, is_class=is_class))
 
-    def _save(self, lines: Sequence[CardLine], parent: Path) -> None:
+    def _save(self, lines: Sequence[CardLine], parent: Path, *, is_class: bool) -> None:
         folder = parent / portable_name(f"{self.sheet.course.content.title} - {self.sheet.term.full_name}")
 
         async def finish(signed: signing.SignedCards) -> None:
             n = len(await signing.save_cards(self.session, signed, folder))
+            if is_class:
+                await class_files.save_class_files(self.session, signed, folder)
             text = ngettext("{n} report card saved", "{n} report cards saved", n)
             self.messages.success(text.format(n=n), hint=str(folder))
 
         message = _("One signed PDF per student will be saved in {folder}. Earlier cards there are replaced.")
+        if is_class:
+            message += " " + _(
+                "The folder also gets one PDF for a print shop, and the table of marks as CSV."
+            )
         prompt = ConfirmPrompt(
             ngettext("Save {n} report card", "Save {n} report cards", len(lines)),
             message.format(folder=folder),
@@ -383,15 +444,6 @@ class ReportCardsPage(Page):
         )
         withdraw = partial(signing.withdraw_cards, self.session, self.sheet, lines)
         confirm(self, "withdraw_cards", prompt, self.messages, withdraw)
-
-
-def _cell_text(course: int, line: CardLine) -> str:
-    cell = line.cells.get(course)
-    if cell is None:
-        return ""
-    if cell.report is not None:
-        return format_grade(cell.report.figures, cell.report.override)
-    return _("Unreadable") if cell.is_unreadable else pgettext("term grade", "Missing")
 
 
 def _cell_tone(course: int, line: CardLine) -> str:

@@ -1,4 +1,4 @@
-"""The form tutor's dialogs for signing report cards, and for marking courses that give no grades."""
+"""The class teacher's dialogs for signing report cards, and for marking courses that give no grades."""
 
 from __future__ import annotations
 
@@ -41,8 +41,26 @@ class SignCardsDialog(Dialog):
         if incomplete := [line.tutee.name for line in lines if line.can_sign and line.missing]:
             text = _("Grades are still missing for {names}. Their cards will say so.")
             self.add(Banner(text.format(names=summarize_names(incomplete)), "warning"))
+        if unreadable := sheet.describe_unreadable_terms(lines):
+            self.add(Banner(unreadable, "warning"))
+        style = sheet.layout.style
+        if (style.shows_class_means or style.shows_position) and any(
+            map(sheet.count_missing, sheet.subjects)
+        ):
+            text = _(
+                "Positions and a subject's class mean are left out while any student's grade is missing."
+            )
+            self.add(Banner(text, "warning"))
         self._bar = add_progress_bar(self)
         self.on_submit = self._sign
+
+    def warn_of_outdated(self, sentences: Sequence[str]) -> None:
+        """Show the result of `describe_outdated`, if there is any."""
+        if sentences:
+            advice = _(
+                "The cards will have the issued grades. Ask these teachers to check Term grades first."
+            )
+            self.add(Banner("\n".join([*sentences, advice]), "warning"))
 
     async def _sign(self) -> None:
         self._bar.setMaximum(len(self._lines) + 1)
@@ -98,7 +116,7 @@ class ClassSubjectsDialog(Dialog):
         return (_("Missing: {n}").format(n=n), "warning") if n else (_("Complete"), "success")
 
     def _on_selected(self, subject: ClassSubject | None) -> None:
-        self._toggle.setEnabled(subject is not None and not self._sheet.course.archived)
+        self._toggle.setEnabled(subject is not None and any(line.can_sign for line in self._sheet.lines))
         is_skipped = subject is not None and not subject.is_expected
         relabel(self._toggle, _("&Expect grades") if is_skipped else _("&Expect no grades"))
 

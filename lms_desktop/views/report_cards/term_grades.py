@@ -8,13 +8,20 @@ from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.report_cards import issuing
+from lms_desktop.client.report_cards.card_table import report_mark
+from lms_desktop.client.report_cards.figures import load_report_terms
 from lms_desktop.client.report_cards.issuing import IssueState, TermLine, TermSheet
+from lms_desktop.client.report_cards.marks import convert_total
 from lms_desktop.client.report_cards.unresolved import UnresolvedWork
-from lms_desktop.client.report_cards.wording import describe_figures, format_grade, format_reported
+from lms_desktop.client.report_cards.wording import (
+    describe_correction,
+    describe_figures,
+    format_grade,
+    format_mark,
+)
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
@@ -26,6 +33,7 @@ from lms_desktop.views.report_cards.editing import (
     ReportTermChoice,
     install_entry_keys,
 )
+from lms_desktop.views.report_cards.subject_dialogs import CoefficientDialog, CorrectGradeDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import (
@@ -43,7 +51,9 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.tables import Column, Table
 
 SIDE_WIDTH = 400
@@ -97,6 +107,7 @@ class TermGradesPage(Page):
                     lambda line: " ".join(self.sheet.text(line).comment.split()),
                     130,
                     muted=True,
+                    minor=True,
                 ),
                 Column(
                     _("Status"),
@@ -111,7 +122,7 @@ class TermGradesPage(Page):
         )
         self.table.row_selected.connect(lambda _line: self._show_student())
         self.table.row_activated.connect(lambda _line: self._override.setFocus())
-        more = menu_button(
+        self._more = menu_button(
             "term_grades.more",
             _("&Selected"),
             [
@@ -128,9 +139,20 @@ class TermGradesPage(Page):
         self._summary = ElidedLabel("", "small")
         self._warnings = Banner("", "warning")
         titles = vbox(label(_("Term grades"), "title"), self._subtitle, gap=2)
-        header = hbox(titles, self._term, more, self._issue, stretch=0)
-        body = hbox(vbox(self.table, self._summary, self._warnings, stretch=0), self._build_side(), gap=16)
-        self.set_content(wrap_layout(vbox(header, body, gap=14, margins=(24, 20, 24, 16), stretch=1)))
+        self._coefficient = button(
+            _("Coefficient ..."),
+            "term_grades.coefficient",
+            on_click=lambda: CoefficientDialog(self, context, self.sheet).open(),
+        )
+        self._correct = button(_("Correct grade ..."), "term_grades.correct", on_click=self._open_correction)
+        header = hbox(
+            titles,
+            FlowLayout(self._term, self._coefficient, self._more, self._correct, self._issue),
+            stretch=1,
+        )
+        body = hbox(vbox(self.table, self._summary, stretch=0), self._build_side(), gap=16)
+        content = wrap_layout(vbox(header, body, margins=(24, 12, 24, 8), stretch=1))
+        self.set_content(ContentWithNotices(content, self._warnings))
         install_entry_keys(self, self.table, self._editor)
 
     def _build_side(self) -> ScrollPage:
@@ -169,13 +191,20 @@ class TermGradesPage(Page):
         return self._sheet
 
     async def load(self) -> None:
-        term = self._term.show_terms(await load_terms(self.session), self._route.item)
+        terms = await load_report_terms(self.session, self._route.key)
+        term = self._term.show_terms(terms, self._route.item)
         drafts = self._sheet.drafts if self._sheet and self._sheet.term.id == term.id else None
         self._sheet = await issuing.load_term_sheet(
             self.session, course=self._route.key, term=term, drafts=drafts
         )
         self._subtitle.set_full_text(self.sheet.course.content.title)
-        self._warnings.set_message("\n".join(self.sheet.warnings), "warning")
+        is_closed = self.sheet.is_closed
+        can_issue = not is_closed or bool(self.sheet.due_lines())
+        self._warnings.set_message("\n".join(self.sheet.warnings) if can_issue else "", "warning")
+        set_visible(self._coefficient, self.sheet.style.uses_coefficients and not is_closed)
+        set_visible(self._more, not is_closed)
+        set_visible(self._correct, is_closed)
+        set_visible(self._issue, can_issue)
         self.table.set_rows(self.sheet.lines)
         if self.sheet.lines and self.table.selected_row() is None:
             self.table.select(self.sheet.lines[0].student)
@@ -195,14 +224,18 @@ class TermGradesPage(Page):
         self._editor.save()
 
     def _grade(self, line: TermLine) -> str:
-        return self.sheet.text(line).override or _calculated(line) or "–"
+        return self.sheet.printed_grade(line) or "–"
 
     def _badge(self, line: TermLine) -> tuple[str, str]:
         state = self.sheet.state(line)
         if state is IssueState.NOT_ISSUED and not line.tutee.tutor_group:
-            return _("No tutor group"), "danger"
+            return _("No class teacher"), "danger"
         if state is IssueState.NOT_ISSUED and line.unresolved:
             return _("Unresolved: {n}").format(n=len(line.unresolved)), "warning"
+        if self.sheet.late_changes(line):
+            return _("Later changes"), "warning"
+        if state is IssueState.ISSUED and self.sheet.is_closed:
+            return _("Corrected") if line.latest and line.latest.reason else _("Closed"), "success"
         text, tone = _STATES[state]
         return _(text), tone
 
@@ -229,17 +262,20 @@ class TermGradesPage(Page):
             return
         sheet = self.sheet
         text = sheet.text(line)
-        can_edit = not sheet.course.archived
+        is_final = sheet.is_final(line)
+        can_edit = not is_final and (sheet.can_override_totals or not sheet.course.archived)
         self._editor.show_text(
             sheet.drafts, line.student, text, sheet.drafts.rival(line.student), can_edit=can_edit
         )
         self._name.set_full_text(_name(line))
         self._show_grade(line, text.override)
         self._override.setReadOnly(not can_edit)
-        self._figures.setText(describe_figures(line.figures) if line.figures else "")
+        self._figures.setText(_describe_figures(sheet, line))
         recipient = sheet.recipients.get(line.tutee.tutor_group)
         self._recipient.setText(_("Goes to {recipient}.").format(recipient=recipient) if recipient else "")
         problems = [sheet.obstacle(line), _describe_replaced(line), *sheet.changes(line)]
+        if is_final:
+            problems = [_describe_replaced(line), *_describe_late_changes(sheet, line)]
         self._problem.set_message("\n".join(filter(None, problems)), "warning")
         if line.unresolved != self._listed:
             self._listed = line.unresolved
@@ -287,7 +323,12 @@ class TermGradesPage(Page):
         return wrap_layout(vbox(link, hbox(action, None, margins=(8, 0, 8, 4)), gap=0))
 
     def _show_grade(self, line: TermLine, override: str) -> None:
-        calculated = _calculated(line)
+        calculated = self.sheet.calculated_grade(line)
+        if self.sheet.is_final(line):
+            self._override.setPlaceholderText(_("No grade"))
+            self._override.setText(self.sheet.printed_grade(line))
+            self._calculated.set_full_text(_("The term is closed. Choose Correct grade to change it."))
+            return
         self._override.setPlaceholderText(calculated or _("No grade"))
         is_same = self._shown == line.student
         if not (is_same and self._override.hasFocus() and self._override.isModified()):
@@ -303,7 +344,15 @@ class TermGradesPage(Page):
 
     def _on_grade_edited(self, text: str) -> None:
         if (line := self.table.selected_row()) is not None:
-            self._editor.set_override("" if text.strip() == _calculated(line) else text)
+            self._editor.set_override("" if text.strip() == self.sheet.calculated_grade(line) else text)
+
+    def _open_correction(self) -> None:
+        if (line := self.table.selected_row()) is None:
+            self.messages.error(InvalidInputError(_("Select a student first.")))
+            return
+        dialog = CorrectGradeDialog(self, self.context, self.sheet, line)
+        dialog.accepted.connect(self.refresh)
+        dialog.open()
 
     def _confirm_issue(self, lines: Sequence[TermLine]) -> None:
         sheet = self.sheet
@@ -323,7 +372,7 @@ class TermGradesPage(Page):
             )
             for group, n in groups.items()
         ]
-        note = _("Students see them once their form tutor releases the report cards.")
+        note = _("Students see a typed grade at once, and comments once their report cards are released.")
         warnings = [*_describe_blanks(sheet, ready), *sheet.notes]
         parts = ("\n".join(recipients), "\n".join(skipped), "\n".join(warnings), note)
         title = ngettext("Issue {n} grade for {term}?", "Issue {n} grades for {term}?", len(ready))
@@ -374,7 +423,7 @@ class TermGradesPage(Page):
             _("Withdraw the grade of {names}?").format(
                 names=summarize_names([_name(line) for line in lines])
             ),
-            _("The tutor group will see it as missing. Your comment is kept. Signed cards do not change."),
+            _("The class teacher will see it as missing. Your comment is kept. Signed cards do not change."),
             _("&Withdraw"),
         )
         confirm(self, "withdraw_grades", prompt, self.messages, withdraw)
@@ -385,8 +434,29 @@ def _name(line: TermLine) -> str:
     return name if line.tutee.is_enrolled else _("{name} (left)").format(name=name)
 
 
-def _calculated(line: TermLine) -> str:
-    return format_reported(line.figures.term) if line.figures else ""
+def _describe_figures(sheet: TermSheet, line: TermLine) -> str:
+    figures = line.latest.figures if sheet.is_closed and line.latest else line.figures
+    if figures is None:
+        return ""
+    year = "" if sheet.text(line).override else format_mark(convert_total(sheet.style, figures.year))
+    lines = [describe_figures(figures, year)]
+    lines += [
+        describe_correction(
+            record.row.author_name,
+            format_mark(report_mark(sheet.style, record.content)),
+            record.content.reason,
+        )
+        for record in line.corrections
+    ]
+    return "\n".join(filter(None, lines))
+
+
+def _describe_late_changes(sheet: TermSheet, line: TermLine) -> list[str]:
+    changes = sheet.late_changes(line)
+    return changes and [
+        _("These changes came after the grade was issued, and count only if you correct it."),
+        *changes,
+    ]
 
 
 def _describe_replaced(line: TermLine) -> str:
@@ -394,7 +464,7 @@ def _describe_replaced(line: TermLine) -> str:
         return ""
     other = line.replaced.content
     text = _(
-        "{name} also issued this grade: {grade}, “{comment}”. The tutor group has the one from {winner}. "
+        "{name} also issued this grade: {grade}, “{comment}”. The class teacher has the one from {winner}. "
         "Issue it again to settle the conflict."
     )
     return text.format(
@@ -408,7 +478,9 @@ def _describe_replaced(line: TermLine) -> str:
 def _describe_blanks(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
     """Name the students whose card would have no grade, or no comment."""
     texts = [(line, sheet.text(line).cleaned()) for line in lines]
-    ungraded = [line.tutee.name for line, text in texts if not (text.override or _calculated(line))]
+    ungraded = [
+        line.tutee.name for line, text in texts if not (text.override or sheet.calculated_grade(line))
+    ]
     uncommented = [line.tutee.name for line, text in texts if not text.comment]
     blanks = (
         (_("There is no grade for {names}."), ungraded),

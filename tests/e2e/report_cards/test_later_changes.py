@@ -1,24 +1,31 @@
 """Term grades and report cards when people, classes and settings change afterwards."""
 
 import asyncio
+import io
+from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
+from pypdf import PdfReader
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, ScaleStep, TermWeight
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import course, staff
 from lms_desktop.client.gradebook import editing, grade_transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.people.roster import importer
+from lms_desktop.client.people.roster.comparison import RosterOptions
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.report_cards import checking, figures, issuing, signing
+from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.checking import CardVerdict
 from lms_desktop.client.report_cards.class_cards import CardState
 from lms_desktop.client.report_cards.drafts import ReportText
@@ -29,8 +36,10 @@ from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.assignments import AssignmentEdit
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.report_cards.card_style import CardStyle
 from lms_desktop.school.report_cards.term_reports import ReportedTotal
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
@@ -38,6 +47,7 @@ from tests.e2e.report_cards.year import Year, play, start_year
 from tests.support.attendance import mark_lesson
 from tests.support.gradebook import add_column, paste, set_scheme
 from tests.support.orphans import abandoned_history
+from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
 
@@ -129,7 +139,7 @@ def test_a_new_tutor_group_does_not_replace_a_card_with_an_incomplete_one(
         mia = classroom.students[0]
         (old,) = await admin.query(list_cohorts)
         if has_year_ended:
-            await year_end.end_year(admin, courses=[classroom.course, year.group])
+            await admin.send(YearEnd((classroom.course, year.group), True), label="")
         await cohorts.save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia.person.number])
         ana = await year.add_instructor("Ana")
         cards = await year.cards(ana, await add_tutor_group(admin, ana, [mia], "Form 9C"))
@@ -236,5 +246,53 @@ def test_a_card_restored_after_a_recovery_does_not_replace_a_later_one(classroom
         verdicts = [(await checking.check_code(mia.query, card.code)).verdict for card in (lost, later)]
         assert verdicts == [CardVerdict.REPLACED, CardVerdict.GENUINE]
         assert await year.card_states() == 2 * [CardState.RELEASED]
+
+    play(classroom, scenario)
+
+
+def test_a_card_has_the_schools_language_and_on_request_the_rosters_id(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    admin = classroom.admin
+    mia = classroom.students[0].person
+    roster = tmp_path / "roster.csv"
+    roster.write_text(
+        f"username,name,role,student id\nmia,{mia.name},student,ADM-0412\nnew,New Comer,student,ADM-0413\n"
+    )
+
+    async def import_roster() -> None:
+        (table,) = await importer.open_roster(roster)
+        await importer.import_roster(admin, await importer.preview_table(admin, table, RosterOptions()))
+
+    async def stored_numbers() -> set[str]:
+        return {row.student_number for row in await people.list_accounts(admin)} - {""}
+
+    async def scenario(year: Year) -> None:
+        await import_roster()
+        assert await stored_numbers() == set()
+        await save_card_style(admin, CardStyle(prints_roster_ids=True))
+        await import_roster()
+        await people.rename(admin, person=mia.number, name="Mia Larsen-Holm", username="mia")
+        await people.edit_school(
+            admin,
+            name=admin.school,
+            zone=admin.zone,
+            student_pins=False,
+            safety_message="",
+            sort_by_surname=False,
+            locale="fr_FR",
+        )
+        await year.tom.refresh_settings()
+        await issue_all(
+            classroom.instructor, classroom.course, year.term, {classroom.students[0]: ReportText("72.5")}
+        )
+        card, _his = await year.release()
+        text = page_text(PdfReader(io.BytesIO(await read_blob(year.tom, card.blob))).pages[0])
+        assert [part for part in ("ADM-0412", "Matière", "Moyenne 72,5") if part not in text] == []
+
+        await people.set_active(admin, person=mia.number, active=False)
+        content = await erasure.find_personal_content(admin, person=mia.number)
+        await erasure.erase_names(admin, person=mia.number, entries=content.names, reason="Left")
+        assert await stored_numbers() == {"ADM-0413"}
 
     play(classroom, scenario)

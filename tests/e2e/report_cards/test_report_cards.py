@@ -1,4 +1,4 @@
-"""Term grades and report cards on a real node. Omar teaches a subject, and Tom is the form tutor."""
+"""Term grades and report cards on a real node. Omar teaches a subject, and Tom is the class teacher."""
 
 import asyncio
 import hashlib
@@ -16,7 +16,7 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.cli import verify
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
@@ -30,6 +30,7 @@ from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.report_cards import checking, class_cards, issuing, signing
 from lms_desktop.client.report_cards.checking import CardVerdict
 from lms_desktop.client.report_cards.class_cards import CardState
+from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.client.report_cards.drafts import ReportText, RivalText
 from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.own_cards import load_own_card, load_own_cards
@@ -41,6 +42,7 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.records import get_records, list_records
 from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
@@ -115,11 +117,10 @@ def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
             mia.person.name,
             "Form 8B",
             "Autumn (This year)",
-            "Attendance 1 excused absence (not counted)",
+            "Attendance: 1 excused absence (not counted)",
             omar.person.name,
             "82.5% (B)",
-            "Year so far: 78% (C)",
-            "Attended 2 of 3 lessons, 1 late arrival, 1 unexcused absence",
+            "2/3",
             "Works <b>hard</b>.",
             "A good term.",
         ):
@@ -251,7 +252,7 @@ def test_a_modified_app_can_neither_read_nor_redirect_reports(classroom: Classro
             for key, subject in cards.subjects.items()
             if key == club
         ] == [("Eve", 2)]
-        assert "Eve" in text_of(await read_blob(mia, card.blob)).partition("Subjects without a grade yet")[2]
+        assert "Eve No grade yet" in text_of(await read_blob(mia, card.blob))
         await class_cards.set_subject_expected(year.tom, course=year.group, subject=club, is_expected=False)
         assert [line.missing for line in (await year.cards()).lines] == [[], []]
 
@@ -283,7 +284,7 @@ def test_an_altered_file_is_detected(classroom: Classroom, tmp_path: Path) -> No
         PdfWriter(clone_from=io.BytesIO(file)).write(resaved := io.BytesIO())
         assert await year.verdict(resaved.getvalue()) is CardVerdict.UNSIGNED
 
-        subject = replace(card.text.subjects[0], override="100%")
+        subject = replace(card.text.subjects[0], comment="The best in the class.")
         text = replace(card.text, subjects=(subject,))
         forged = await render_card(text, card.code, card.signer, card.signed, year.tom.zone)
         report = GradeReport.extract(file)
@@ -328,14 +329,14 @@ def test_students_move_between_tutor_groups_and_classes(classroom: Classroom) ->
         ana = await year.add_instructor("Ana")
         other = await add_tutor_group(admin, ana, [mia], "Form 8C")
         sheet = await year.grades()
-        assert "different tutor groups" in sheet.obstacle(sheet.lines[0])
+        assert "several classes" in sheet.obstacle(sheet.lines[0])
         await cohorts.save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia.person.number])
         assert len((await issuing.issue_reports(omar, stale, stale.lines)).rejected) == 1
 
         await course.unenrol(omar, course=classroom.course, student=mia.person.number)
         sheet = await year.grades()
         assert list(sheet.recipients.values()).count("Form 8C (Ana)") == 1
-        assert [sheet.changes(line) for line in sheet.lines] == [[], ["The student has a new tutor group."]]
+        assert [sheet.changes(line) for line in sheet.lines] == [[], ["The student has a new class."]]
         assert (await year.cards(ana, other)).lines[0].cells == {}
         await year.issue()
         assert [line.can_sign for line in (await year.cards()).lines] == [False, True]
@@ -348,7 +349,7 @@ def test_students_move_between_tutor_groups_and_classes(classroom: Classroom) ->
 
         await set_tutor_group(admin, cohort=old.cohort, course=None)
         sheet = await year.grades()
-        with pytest.raises(InvalidInputError, match="no tutor group"):
+        with pytest.raises(InvalidInputError, match="no class teacher"):
             await issuing.issue_reports(omar, sheet, sheet.lines)
 
     play(classroom, scenario)
@@ -372,7 +373,7 @@ def test_cards_follow_new_keys_the_year_end_and_erasure(classroom: Classroom) ->
         for session, number in ((classroom.instructor, classroom.course), (ana, year.group)):
             assert not (await copy.preview_copy(session, course=number, days=365)).records
 
-        await year_end.end_year(admin, courses=[classroom.course, year.group])
+        await admin.send(YearEnd((classroom.course, year.group), True), label="")
         mia = await year.reset(classroom.students[0])
         with pytest.raises(CannotDecryptError):
             await load_own_card(mia, year.term.id)
@@ -473,6 +474,10 @@ def test_cards_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
 
     async def scenario(year: Year) -> None:
         await year.issue()
+        await close_terms(classroom.admin, [year.term])
+        await issuing.set_coefficient(classroom.instructor, course=classroom.course, coefficient=200)
+        sheet = await year.grades()
+        await issuing.correct_grade(classroom.instructor, sheet, sheet.lines[0], reason="Resit", grade="60")
         card, _his = await year.release()
         await back_up(classroom.admin, share)
         await machine.restart()
@@ -486,6 +491,10 @@ def test_cards_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
         )
         await wait_for_voters((machine,))
         year.tom = await sign_in(classroom.school, "tom", machine)
+        sheet = await year.grades(await sign_in(classroom.school, "omar", machine))
+        assert (sheet.is_closed, sheet.coefficient) == (True, 200)
+        book = await load_gradebook(await sign_in(classroom.school, "mia", machine), course=classroom.course)
+        assert book.lines[0].terms[0].percent == 6000
         assert await year.card_states() == 2 * [CardState.RELEASED]
         check = await checking.check_file(year.tom.query, await read_blob(year.tom, card.blob))
         assert check.verdict is CardVerdict.GENUINE

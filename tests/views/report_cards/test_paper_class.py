@@ -120,7 +120,7 @@ def test_from_a_paper_test_to_report_cards(open_app, school: DemoSchool, run: Ru
         (card,) = tmp_path.glob(f"Form 8B*/*({username})*.pdf")
         text = page_text(PdfReader(card).pages[0])
         assert total in text
-        assert "1 of 1" in text
+        assert "1/1" in text
         assert "missing" not in text
     omar.press("report_cards.release")
     omar.press("sign_cards.ok")

@@ -1,4 +1,4 @@
-"""A term's end in real windows. Omar teaches, and Ines is the form tutor of class 10A."""
+"""A term's end in real windows. Omar teaches, and Ines is the class teacher of class 10A."""
 
 import io
 from pathlib import Path
@@ -9,12 +9,12 @@ from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
-from lms_desktop.client.courses.course import create_course, list_courses
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.comment_bank import save_comment
 from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.wording import format_reported
 from lms_desktop.school.attendance.attendance import Mark
-from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.views.screen.page import Route
 from tests.support.attendance import mark_lesson
 from tests.support.terms import define_terms
@@ -31,21 +31,21 @@ def states(actor: Actor) -> list[IssueState]:
     return list(map(actor.page.sheet.state, actor.page.sheet.lines))
 
 
-def choose_tutor_group(ines: Actor) -> int:
-    group = ines.run(create_course(ines.window.session, Course("Form 10A", "", ""))).record_id
+def choose_class_teacher(ines: Actor) -> int:
     ines.press("nav.people")
     ines.press("people.classes")
     table = ines.find("classes.table")
     ines.wait_until(lambda: table.rows.rows)
     table.selectRow(0)
-    ines.press("classes.tutor_group")
-    choice = ines.find("tutor_group.course")
-    ines.wait_until(lambda: choice.count() > 1)
-    choice.setCurrentText("Form 10A (Ines Dahl)")
-    ines.press("tutor_group.ok")
-    ines.wait_until_closed("tutor_group")
+    ines.press("classes.teacher")
+    ines.wait_until(ines.find("class_teachers.ok").isEnabled)
+    ines.type("class_teachers.search", "Ines")
+    ines.press("class_teachers.all")
+    ines.press("class_teachers.ok")
+    ines.wait_until_closed("class_teachers")
     ines.press("classes.ok")
-    return group
+    (teacher,) = ines.run(ines.window.session.query(list_class_teachers))
+    return teacher.course
 
 
 def write_and_issue(omar: Actor, elsewhere: Actor, course: int) -> tuple[str, str]:
@@ -56,7 +56,7 @@ def write_and_issue(omar: Actor, elsewhere: Actor, course: int) -> tuple[str, st
     first, second, *_others = omar.page.sheet.lines
     total = format_reported(first.figures.term)
     assert omar.find("term_grades.grade").text() == total
-    omar.wait_for_text("Goes to Form 10A (Ines Dahl).")
+    omar.wait_for_text("Goes to 10A (Ines Dahl).")
     omar.type("term_grades.comment", "Works hard.")
     omar.press_keys("Ctrl+/")
     bank = omar.dialog("bank")
@@ -73,7 +73,7 @@ def write_and_issue(omar: Actor, elsewhere: Actor, course: int) -> tuple[str, st
     elsewhere.wait_until(lambda: elsewhere.page.sheet.text(second) == ("A*", "Half a sen"))
     assert elsewhere.find("term_grades.comment").toPlainText() == "Works hard. Reads widely."
     elsewhere.press("term_grades.issue")
-    assert "go to Form 10A (Ines Dahl)." in elsewhere.visible_text(elsewhere.dialog("issue_grades"))
+    assert "go to 10A (Ines Dahl)." in elsewhere.visible_text(elsewhere.dialog("issue_grades"))
     elsewhere.press("issue_grades.ok")
     elsewhere.wait_until(lambda: set(states(elsewhere)) == {IssueState.ISSUED})
     elsewhere.find("term_grades.comment").setFocus()
@@ -88,7 +88,7 @@ def test_from_the_gradebook_to_the_student(open_app, tmp_path: Path) -> None:
     ines = open_app("B").sign_in("ines")
     omar = open_app("A").sign_in("omar")
     ines.run(define_terms(ines.window.session))
-    group = choose_tutor_group(ines)
+    group = choose_class_teacher(ines)
     go(ines, Route("course", group))
     page = open_tab(ines, "report_cards")
     ines.wait_for_text("Grades are missing from")
@@ -104,8 +104,12 @@ def test_from_the_gradebook_to_the_student(open_app, tmp_path: Path) -> None:
     assert "still missing" in ines.visible_text(ines.dialog("sign_cards"))
     ines.press("sign_cards.ok")
     ines.wait_until_closed("sign_cards")
-    assert len(list(tmp_path.glob("Form 10A*/*.pdf"))) == len(page.sheet.lines)
-    (saved,) = tmp_path.glob(f"Form 10A*/*({username})*.pdf")
+    assert len(list(tmp_path.glob("10A*/*.pdf"))) == len(page.sheet.lines) + 1
+    (merged,) = tmp_path.glob("*/All cards*.pdf")
+    assert len(PdfReader(merged).pages) == len(page.sheet.lines)
+    (table,) = tmp_path.glob("*/Table of marks.csv")
+    assert '"A*"' in table.read_text("utf-8-sig")
+    (saved,) = tmp_path.glob(f"10A*/*({username})*.pdf")
     text = " ".join(PdfReader(io.BytesIO(saved.read_bytes())).pages[0].extract_text().split())
     assert [part for part in (total, "Works hard. Reads widely.", "A good term.") if part not in text] == []
     ines.choose_menu_item("report_cards.output", "report_cards.output.print")

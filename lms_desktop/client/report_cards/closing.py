@@ -1,0 +1,48 @@
+"""Closes terms, and says beforehand what is unfinished."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.courses.terms import load_closed_terms
+from lms_desktop.client.report_cards.figures import term_end
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.records import get_records, list_records
+from lms_desktop.school.report_cards.cards import SubjectWithoutReports
+from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.term_reports import list_expected_reports, list_received_reports
+from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
+
+
+async def close_terms(session: Session, terms: Sequence[SchoolTerm]) -> None:
+    """Close those of `terms` that are open, and wait until that has committed.
+
+    Raises:
+        SchoolOfflineError: There is no quorum.
+        CommandRejectedError: The user is not an administrator.
+    """
+    closed = await load_closed_terms(session)
+    term_ids = tuple(term.id for term in terms if term.id not in closed and not term.deleted)
+    if term_ids:
+        await require_online(session)
+        await commit(session, await session.send(TermClose(term_ids), label=_("Close term")))
+
+
+async def count_unissued(session: Session, term: SchoolTerm) -> Counter[str]:
+    """Count the grades that classes still expect for a term, by course title. It needs no keys."""
+    counts: Counter[str] = Counter()
+    for group in {row.course for row in await session.query(list_tutor_groups)}:
+        expected = await session.query(list_expected_reports, group, term_end(term, session.zone))
+        items = tuple(row.item for row in await session.query(list_received_reports, group, term.id))
+        issued = {(row.student, row.course) for row in await session.query(get_records, items)}
+        skipped = {
+            row.slot for row in await session.query(list_records, SubjectWithoutReports.TYPE, 0, group)
+        }
+        counts.update(
+            row.title
+            for row in expected
+            if row.course not in skipped and (row.student, row.course) not in issued
+        )
+    return counts

@@ -1,0 +1,78 @@
+"""Card settings, closing a term and a resit in real windows."""
+
+from pathlib import Path
+
+from pypdf import PdfReader
+
+from lms_desktop.client.inbox import InboxKind
+from lms_desktop.client.report_cards.card_settings import save_card_style
+from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.inbox import route_for_item
+from tests.client.report_cards.sample_cards import BRAZIL, FRANCE
+from tests.support.report_cards import release_all
+from tests.views.navigation import go
+from tests.views.report_cards.term_end import TermEnd
+
+
+def test_the_class_teacher_sees_the_mean_and_which_cards_have_earlier_settings(open_app) -> None:
+    omar = open_app("B").sign_in("omar")
+    end = TermEnd(open_app("A").sign_in("ines"), omar)
+    omar.run(save_card_style(end.admin, FRANCE, b""))
+    omar.run(end.reissue(ReportText("8")))
+    end.open_cards()
+    assert "Mean: 8/20" in omar.visible_text()
+
+    omar.run(release_all(end.staff, end.group, end.term))
+    omar.run(save_card_style(end.admin, BRAZIL, b""))
+    omar.wait_for_text("3 cards were signed with earlier settings")
+    assert "Mean: 8/20" in omar.visible_text()
+
+
+def test_from_the_schools_scale_to_a_resit(open_app, tmp_path: Path) -> None:
+    ines = open_app("A").sign_in("ines")
+    omar = open_app("B").sign_in("omar")
+    end = TermEnd(ines, omar)
+    go(ines, Route("school_settings"))
+    ines.press("settings.card_style")
+    ines.type("card_style.heading", "Mto School")
+    ines.find("card_style.scale").setCurrentText("Out of 20")
+    ines.find("card_style.coefficients").setChecked(True)
+    ines.press("card_style.sample")
+    sample = tmp_path / "sample.pdf"
+    ines.choose_file(sample)
+    ines.wait_until(sample.exists)
+    assert "17.07" in PdfReader(sample).pages[0].extract_text()
+    ines.press("card_style.ok")
+    ines.wait_until_closed("card_style")
+
+    go(omar, Route("term_grades", end.course))
+    omar.press("term_grades.coefficient")
+    omar.type("coefficient.value", "3")
+    omar.press("coefficient.ok")
+    omar.wait_until(lambda: omar.page.sheet.coefficient == 300)
+    omar.run(end.reissue(ReportText("8", "Works hard.")))
+    omar.run(release_all(end.staff, end.group, end.term))
+    ines.press("settings.close_term")
+    ines.wait_for_text("Grades not issued yet")
+    ines.wait_for_text("still change those totals")
+    ines.press("close_term.ok")
+
+    omar.wait_for_text("The term is closed.")
+    assert omar.find("term_grades.grade").isReadOnly()
+    omar.press("term_grades.correct")
+    omar.type("correct_grade.grade", "12")
+    omar.press("correct_grade.ok")
+    omar.wait_for_text("Give a short reason")
+    omar.type("correct_grade.reason", "August resit")
+    omar.press("correct_grade.ok")
+    omar.wait_for_text("corrected the grade to “12/20”: August resit")
+
+    end.mark_present(end.course)
+    shell = omar.window.shell
+    omar.wait_until(lambda: any(item.kind is InboxKind.CORRECTED_CARD for item in shell.inbox))
+    (notification,) = (item for item in shell.inbox if item.kind is InboxKind.CORRECTED_CARD)
+    go(omar, route_for_item(notification, end.staff.person.role))
+    omar.wait_for_text("was “8/20” and is now “12/20”.")
+    omar.press("report_cards.release")
+    assert "may be out of date" in omar.visible_text(omar.dialog("sign_cards"))
