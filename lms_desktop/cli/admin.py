@@ -33,7 +33,8 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
-from lms_desktop.backup.writer import WrittenBackup, write_backup
+from lms_desktop.backup.relay import TOKEN_VARIABLE, RelayedDestination
+from lms_desktop.backup.writer import WrittenBackup, write_backup, write_to
 from lms_desktop.cli.reporting import (
     CommandReport,
     ExitError,
@@ -59,6 +60,7 @@ from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, ngettext, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
+from lms_desktop.node.backup.known_drives import require_known_drive
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.unfrozen_volume import require_volume_of
@@ -68,8 +70,10 @@ from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
+from lms_desktop.system.drives import is_on_own_disk
 from lms_desktop.system.filesystem import is_writable
 from lms_desktop.system.limited_process import lower_priority
+from lms_desktop.system.platform_hints import GRANT_BACKUP_WRITE_ACCESS
 from lms_desktop.system.subprocesses import (
     drop_privileges,
     exit_with_parent,
@@ -82,6 +86,7 @@ from lms_desktop.wire import InvalidDataError
 POLL_INTERVAL_S: Final = 0.2
 JOIN_TIMEOUT_S: Final = 120.0
 JOURNAL_FILE: Final = "backup.journal"
+RELAY_JOURNAL_FILE: Final = "backup-relay.journal"
 BACKUP_UMASK: Final = 0o022
 """Backups are encrypted, and must be readable by a different account on another computer."""
 
@@ -146,7 +151,15 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         type=_parse_keep,
         help=_("number of backups to keep (default: as set on the Backups page; all for any other folder)"),
     )
+    backup.add_argument(
+        "--new-drive", action="store_true", help=_("accept a drive that has not been at this path before")
+    )
     add_report_options(backup, has_dry_run=True)
+    relay = subparsers.add_parser("relay")  # Only the node runs it. Without `help`, it is not listed.
+    relay.add_argument("port", type=int)
+    relay.add_argument("--data", type=Path, required=True)
+    relay.add_argument("--lines", action="store_true", required=True)
+    relay.set_defaults(run=_relay)
     add_subcommand("list", _list, _("List the backups in a folder."))
     check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
     restore = add_subcommand(
@@ -206,7 +219,9 @@ def _switch_to_node_user(options: argparse.Namespace) -> None:
         raise BackupFolderUnavailableError(
             _("The service account {account} does not have access").format(account=account),
             location=str(path.absolute()),
-            hint=_("Grant it access or choose another location."),
+            hint=_(GRANT_BACKUP_WRITE_ACCESS)
+            if options.run is _backup
+            else _("Grant it access or choose another location."),
         )
 
 
@@ -216,7 +231,11 @@ def _switch_to_node_user(options: argparse.Namespace) -> None:
 def _backup(options: argparse.Namespace, progress: ProgressCallback) -> CompletedBackup:
     backup = _write_backup(options, progress)
     return CompletedBackup(
-        backup.header.created, backup.path.name, summarize_contents(backup.header), backup.new_bytes
+        backup.header.created,
+        backup.path.name,
+        summarize_contents(backup.header),
+        backup.new_bytes,
+        is_on_own_disk(options.folder, options.data),
     )
 
 
@@ -267,23 +286,36 @@ def _preview_backup(options: argparse.Namespace) -> CommandReport:
 
 
 def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> WrittenBackup:
-    require_current(options.data)
     os.umask(BACKUP_UMASK)
     data_dir = options.data
     folder = options.folder.absolute()
-    keep = options.keep or plan.load(data_dir).retention_for(folder)
-    missing_values = _repair_values(data_dir)
-    source = LedgerSource(data_dir, time.time_ns() // 1_000_000)
-    source.missing += missing_values
-    try:
+    with _backing_up(data_dir) as source:
+        keep = options.keep or plan.load(data_dir).retention_for(folder)
+        require_known_drive(data_dir, folder, source.header.cluster_id, accept_new=options.new_drive)
         # The node's own backups always rotate, so that erased data leaves them in time.
-        backup = write_backup(
+        return write_backup(
             folder, source, data_dir / JOURNAL_FILE, progress, keep=keep, reuse_unchanged=not options.lines
         )
-        last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
-    finally:
-        source.close()
-    return backup
+
+
+def _relay(options: argparse.Namespace, progress: ProgressCallback) -> int:
+    token = bytes.fromhex(os.environ.get(TOKEN_VARIABLE, ""))
+    with (
+        contextlib.closing(RelayedDestination(options.port, token)) as destination,
+        _backing_up(options.data) as source,
+    ):
+        return write_to(destination, source, options.data / RELAY_JOURNAL_FILE, progress).new_bytes
+
+
+@contextlib.contextmanager
+def _backing_up(data_dir: Path) -> Iterator[LedgerSource]:
+    """Yield a snapshot of the school, and record it as the latest backup if the block succeeds."""
+    require_current(data_dir)
+    missing_values = _repair_values(data_dir)
+    with contextlib.closing(LedgerSource(data_dir, time.time_ns() // 1_000_000)) as source:
+        source.missing += missing_values
+        yield source
+        last_backup.save(data_dir, BackupRecord(source.header.created, source.header.machine))
 
 
 def _repair_values(data_dir: Path) -> int:

@@ -21,9 +21,10 @@ from lms_desktop.cli.reporting import (
 )
 from lms_desktop.cli.signed_in import add_command, find_taught_course, match_course, run_signed_in
 from lms_desktop.client.batch import commit, settle_outbox
-from lms_desktop.client.cohorts.cohorts import link_cohort
+from lms_desktop.client.cohorts.cohorts import link_cohort, load_cohorts
 from lms_desktop.client.courses.course import create_course, get_course, list_courses, prepare_course
 from lms_desktop.client.courses.staff import set_staff
+from lms_desktop.client.courses.years import find_year, load_current_year, load_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.formatting import normalize_username
@@ -40,10 +41,11 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.model import ChoiceKind, CourseModel, ImportChoices, Kind
 from lms_desktop.import_export.report import ImportRow, ImportStatus
-from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortRow
 from lms_desktop.school.courses.courses import Course, CourseRow, list_members, list_staff_wrapped_keys
 from lms_desktop.school.courses.key_holders import list_course_keys, list_staff_access
 from lms_desktop.school.people.people import AccountRow
+from lms_desktop.school.years import with_year
 
 _MAX_SHIFT_DAYS: Final = 10_000
 
@@ -62,6 +64,7 @@ def _build_parser() -> argparse.ArgumentParser:
     create = add_command(commands, "create", _("create a course unless it exists"), _create, has_dry_run=True)
     create.add_argument("code", type=str.strip, metavar="CODE", help=_("a short name, such as PHY-10"))
     create.add_argument("title", type=str.strip, metavar="TITLE")
+    create.add_argument("--year", metavar="NAME", help=_("its school year, if not the current one"))
     create.add_argument(
         "--class",
         dest="classes",
@@ -117,35 +120,45 @@ async def _list(session: Session, _options: argparse.Namespace) -> CommandReport
                 "id": str(row.course),  # too large for the numbers of many JSON readers
                 "code": row.content.code,
                 "title": row.content.title,
+                "year": row.year_name,
                 "archived": row.archived,
                 "is_instructor": row.is_staff,
                 "students": row.students,
             }
         )
         state = _("Archived") if row.archived else ""
-        lines.append(f"{row.course:<20} {row.content.code:<12} {row.content.title}  {state}".rstrip())
+        title = with_year(row.content.title, row.year_name)
+        lines.append(f"{row.course:<20} {row.content.code:<12} {title}  {state}".rstrip())
     return CommandReport({"courses": courses}, lines)
 
 
 async def _create(session: Session, options: argparse.Namespace) -> CommandReport:
     content = Course(options.title, options.code, "")
-    existing = await _check_course(session, content)
+    year = (
+        find_year(await load_years(session), options.year)
+        if options.year
+        else await load_current_year(session)
+    )
+    year_id = year.id if year else 0
+    existing = await _check_course(session, content, year_id)
     course = existing.course if existing else 0
     staff = [session.person.number]
     if existing:
         staff = [member.person for member in await session.query(list_members, course) if member.staff]
-    classes = [row for row in await _find_classes(session, options.classes) if course not in row.courses]
+    classes = [
+        row for row in await _find_classes(session, options.classes, year_id) if course not in row.courses
+    ]
     missing = [
         row for row in await _find_instructors(session, options.instructors) if row.person not in staff
     ]
     removed = [row for row in missing if await _has_taught(session, course, row.person)]
     instructors = [row for row in missing if row not in removed]
     if existing and instructors:
-        await find_taught_course(session, options.code)  # Only an instructor has the key to share.
+        await find_taught_course(session, str(course))  # Only an instructor has the key to share.
         await _require_confirmed_staff(session, course)
     if not options.dry_run:
         if not existing:
-            course = await commit(session, await create_course(session, content))
+            course = await commit(session, await create_course(session, content, year=year_id))
         for row in classes:
             await commit(session, await link_cohort(session, course=course, cohort=row.cohort))
         if instructors:
@@ -181,14 +194,14 @@ async def _require_confirmed_staff(session: Session, course_id: int) -> None:
             )
 
 
-async def _refuse_former_course(session: Session, code: str) -> None:
+async def _refuse_former_course(session: Session, code: str, year_id: int) -> None:
     """Stop a removed instructor's script from creating the course again for the same classes."""
     taught = [
         await get_course(session, row.course)
         for row in await session.query(list_course_keys)
         if not row.archived and await _has_taught(session, row.course, session.person.number)
     ]
-    if match_course(taught, code):
+    if match_course(_in_year(taught, year_id), code):
         raise ExitError(
             ExitStatus.NOT_ALLOWED,
             _("You were removed from the course that has this code."),
@@ -196,7 +209,11 @@ async def _refuse_former_course(session: Session, code: str) -> None:
         )
 
 
-async def _check_course(session: Session, content: Course) -> CourseRow | None:
+def _in_year(courses: Sequence[CourseRow], year_id: int) -> list[CourseRow]:
+    return [row for row in courses if not row.years or year_id in row.years]
+
+
+async def _check_course(session: Session, content: Course, year_id: int) -> CourseRow | None:
     """Raise an error if the user cannot create the course. If it already exists, return its row."""
     if session.person.role is Role.STUDENT:
         raise ExitError(ExitStatus.NOT_ALLOWED, _("Only instructors and administrators can create courses."))
@@ -204,9 +221,10 @@ async def _check_course(session: Session, content: Course) -> CourseRow | None:
         raise InvalidInputError(_("The course needs a code, such as PHY-10."))
     build = await prepare_course(session, content)
     encode_command(build(session.new_command_id()))  # so that a dry run also finds invalid fields
-    existing = match_course(await list_courses(session), content.code)
+    courses = _in_year(await list_courses(session), year_id)
+    existing = match_course(courses, content.code)
     if existing is None:
-        await _refuse_former_course(session, content.code)
+        await _refuse_former_course(session, content.code, year_id)
     if existing and existing.content.title != content.title:
         raise InvalidInputError(
             _("The course “{title}” already has this code.").format(title=existing.content.title),
@@ -216,8 +234,8 @@ async def _check_course(session: Session, content: Course) -> CourseRow | None:
     return existing
 
 
-async def _find_classes(session: Session, titles: Sequence[str]) -> list[CohortRow]:
-    known = {row.title.casefold(): row for row in await session.query(list_cohorts)}
+async def _find_classes(session: Session, titles: Sequence[str], year_id: int) -> list[CohortRow]:
+    known = {row.title.casefold(): row for row in await load_cohorts(session, year_id)}
     for title in titles:
         if title.casefold() not in known:
             raise InvalidInputError(

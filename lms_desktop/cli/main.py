@@ -23,6 +23,8 @@ SUBCOMMANDS = {
     "doctor": N_("diagnose problems with this computer or the network"),
     "autograde": N_("test folders of Python submissions, without a school"),
     "roster": N_("import people and classes"),
+    "calendar": N_("show or edit school years, terms and holidays"),
+    "year": N_("start the next school year"),
     "course": N_("list, create or import courses, or check a course export"),
     "export": N_("export grades or attendance"),
     "paper": N_("print a test and read its scans, without a school"),
@@ -64,6 +66,9 @@ def _import_asyncio_without_ssl() -> None:
 
 def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcommand
     match arguments:
+        case ["demo" | "paper" | "tutor", *_rest] if problem := _describe_cpu_problem():
+            print(problem, file=sys.stderr)
+            return 1
         case ["node", *rest]:
             _import_asyncio_without_ssl()
             from lms_desktop.cli import node
@@ -98,6 +103,11 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import autograde
 
             return autograde.main(rest)
+        case ["calendar", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import calendar
+
+            return calendar.main(rest)
         case ["course", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import course
@@ -108,6 +118,11 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import roster
 
             return roster.main(rest)
+        case ["year", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import year
+
+            return year.main(rest)
         case ["export", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import export
@@ -227,10 +242,25 @@ def _build_parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _describe_cpu_problem() -> str:
+    """Return why Qt and numpy cannot be loaded on this CPU, or "" if they can."""
+    from lms_desktop.system import cpu_check
+
+    if cpu_check.is_supported():
+        return ""
+    set_language_from_environment()
+    return str(cpu_check.unsupported_cpu_error())
+
+
 def _run_app(arguments: list[str]) -> int:
     from lms_desktop.system.qt_check import defer_signals
     from lms_desktop.views import load_qt
 
+    if problem := _describe_cpu_problem():
+        from lms_desktop.system.message_box import show_error
+
+        show_error(problem)
+        return 1
     with defer_signals() as pending_signals:
         load_qt()
         _import_asyncio_without_ssl()

@@ -26,6 +26,7 @@ from lms_desktop.documents.paper.printing import (
     PageSize,
     PrintedTest,
     PrintOptions,
+    SheetsPerPage,
     print_pdf,
     print_quiz,
 )
@@ -88,6 +89,20 @@ def _add_print_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help=_("print the questions once, and an answer sheet per copy"),
     )
+    parser.add_argument(
+        "--per-page",
+        type=int,
+        choices=get_args(SheetsPerPage),
+        default=4,
+        help=_("the most answer sheets on one page (default: 4)"),
+    )
+    parser.add_argument(
+        "--question-papers",
+        type=int,
+        default=1,
+        metavar="N",
+        help=_("the number of question papers for the answer sheets (default: 1)"),
+    )
     order = parser.add_mutually_exclusive_group()
     order.add_argument("--no-shuffle", action="store_true", help=_("keep the options in the file's order"))
     order.add_argument("--shuffle-questions", action="store_true", help=_("shuffle the questions too"))
@@ -101,7 +116,13 @@ def _print_test(options: argparse.Namespace) -> None:
     seed = secrets.token_bytes(16) if options.seed is None else options.seed.encode(errors="replace")
     copies = [CopyToPrint(name, derive_seed(seed, number)) for number, name in enumerate(_names(options), 1)]
     title = (options.title or options.questions.stem).encode(errors="replace").decode()
-    settings = PrintOptions(options.page_size, duplex=options.duplex, answer_sheet=options.answer_sheet)
+    settings = PrintOptions(
+        options.page_size,
+        duplex=options.duplex,
+        answer_sheet=options.answer_sheet,
+        sheets_per_page=options.per_page,
+        question_papers=options.question_papers,
+    )
     data = read_limited(options.questions, MAX_IMPORT_BYTES)
     if not data.startswith(b"%PDF-") and options.questions.suffix.lower() != ".pdf":
         printed = asyncio.run(print_quiz(title, settings, copies, _read_quiz(data, options, seed)))
@@ -113,8 +134,15 @@ def _print_test(options: argparse.Namespace) -> None:
         _warn(warning)
     for path in _save(printed, options.out):
         print(path)
-    pages = sum(len(copy.pages) for copy in printed.layout.copies)
-    print(_("Copies: {copies}. Pages: {pages}.").format(copies=len(copies), pages=pages))
+    if printed.has_shuffled_options:
+        print(_("Options are shuffled, even “All of the above”. To keep their order, use --no-shuffle."))
+    if printed.sheets_per_page > 1:
+        print(_("Print the answer sheets single-sided, and cut along the dashed lines."))
+    print(
+        _("Copies: {copies}. Sheets of paper: {sheets}.").format(
+            copies=len(copies), sheets=printed.paper_count
+        )
+    )
 
 
 def _require_unused(folder: Path) -> None:
@@ -247,7 +275,9 @@ def _read_file(path: Path, layout: PrintLayout) -> list[SourcePage]:
             count = file.open()
             for index in range(count):
                 _show_progress(f"{source}: {index + 1}/{count}")
-                pages.append(SourcePage(source, index + 1, file.read_page(index, [layout]).reading))
+                pages += [
+                    SourcePage(source, index + 1, page.reading) for page in file.read_page(index, [layout])
+                ]
     except UserFacingError as error:
         _warn(str(error))
     _show_progress("")
@@ -280,7 +310,9 @@ def _summarise(report: ScanReport) -> None:
             _("Some answers look blank. Compare them with the paper, because a scan can lose a faint mark.")
         )
     if statuses["several_pages"]:
-        _warn(_("Some images show more than one page, and were not read. Scan those pages one at a time."))
+        _warn(
+            _("Some pages overlap or lack corner codes, and were not read. Scan those pages one at a time.")
+        )
     if any(page.black_and_white and page.status == "ok" for page in report.pages):
         _warn(_("Black-and-white scans lose light pencil, so empty answers need review. Scan in greyscale."))
 

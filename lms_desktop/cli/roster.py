@@ -9,6 +9,7 @@ from pathlib import Path
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
 from lms_desktop.cli.signed_in import add_command, run_signed_in
 from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.courses.years import find_year, load_years
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -21,7 +22,7 @@ from lms_desktop.client.people.roster.comparison import (
     RosterPlan,
     describe_change,
 )
-from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.files import RosterTable, recall_headings
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -68,6 +69,15 @@ def main(arguments: Sequence[str]) -> int:
     )
     command.add_argument(
         "--reactivate", action="store_true", help=_("reactivate the deactivated students that the file lists")
+    )
+    command.add_argument("--year", metavar="NAME", help=_("the school year to fill, if not the current one"))
+    command.add_argument(
+        "--regroup", action="store_true", help=_("allow whole classes to change during the year")
+    )
+    command.add_argument(
+        "--erasures-checked",
+        action="store_true",
+        help=_("confirm that the rosters no longer list erased people"),
     )
     return run_signed_in(parse_arguments(parser, arguments))
 
@@ -172,6 +182,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         "removes_leavers": bool(leavers),
         "ended_enrolments": len(ended),
         "problems": problems,
+        "warnings": plan.warnings,
         "invitations": [str(path) for path in files.paths],
     }
     lines = _describe(plan, bool(leavers), len(ended))
@@ -182,7 +193,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     lines += [_("Invitations: {path}").format(path=path) for path in files.paths]
     if notice:
         lines.append(notice)
-    return CommandReport(result, lines + problems, error)
+    return CommandReport(result, lines + plan.warnings + problems, error)
 
 
 async def _skip_removed_staff(session: Session, plan: RosterPlan) -> list[AccountRow]:
@@ -207,12 +218,24 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
     tables = await importer.open_roster(options.file, session.school_locale.script)
     table = _choose_table(tables, options.sheet)
     columns = dict(options.column)
+    table = recall_headings(table, columns)
     unknown = columns.keys() - {heading.casefold() for heading in table.headings}
     if unknown:
         raise InvalidFileError(_("The roster has no column with this heading."), location=min(unknown))
     role = Role[options.role.upper()] if options.role else None
     mapping = suggest_mapping(table.headings, columns)
-    plan = await importer.preview_table(session, table, RosterOptions(role, mapping, options.extra_class))
+    chosen = RosterOptions(
+        role,
+        mapping,
+        options.extra_class,
+        year=find_year(await load_years(session), options.year).id if options.year else 0,
+        regroups=options.regroup,
+        erasures_checked=options.erasures_checked,
+    )
+    plan = await importer.preview_table(session, table, chosen)
+    if plan.refusal:
+        hint = _("Choose the year with --year, or use --regroup if the classes change during this year.")
+        raise InvalidInputError(plan.refusal, hint=hint)
     if plan.needs_role:
         raise InvalidInputError(_("Some new people have no role in the file. Choose one with --role."))
     return plan
@@ -240,7 +263,7 @@ def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTab
 
 
 def _confirm_leavers(plan: RosterPlan, limit: int | None, problems: Sequence[str]) -> set[int]:
-    """Return the IDs of the people to remove because the roster no longer lists them.
+    """Return the IDs of the people to remove because the roster no longer lists them or their class.
 
     A truncated or damaged file makes people look as if they had left. Nobody is therefore removed if there
     are `problems`, or if the user has set no `limit`.
@@ -268,6 +291,10 @@ def _row_problems(plan: RosterPlan) -> list[str]:
     problems = [
         invalid.format(line=entry.line, problem=entry.problem) for entry in plan.skipped if entry.active
     ]
+    if plan.unchecked_erasure and not plan.options.erasures_checked:
+        problems.append(
+            _("Remove erased people from every roster, then import once with --erasures-checked.")
+        )
     for match in plan.unconfirmed:
         problems.append(
             uncertain.format(line=match.entry.line, name=match.entry.name, username=match.account.username)

@@ -15,6 +15,7 @@ from lms_desktop import config
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, add_report_options, run_and_report
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.years import load_current_year
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError, SignInError, file_read_error
 from lms_desktop.client.node_client import NodeClient, is_listening
 from lms_desktop.client.session import Session
@@ -179,7 +180,7 @@ def match_course(courses: list[CourseRow], name: str) -> CourseRow | None:
 
 
 async def find_taught_course(session: Session, name: str) -> CourseRow:
-    """Return the course with this ID or code. A current course takes precedence over archived ones.
+    """Return the course with this ID or code. This year's courses come first, and archived ones last.
 
     Raises:
         InvalidInputError: No course matches, or several do.
@@ -188,7 +189,9 @@ async def find_taught_course(session: Session, name: str) -> CourseRow:
     """
     courses = await list_courses(session, archived=True)
     current = [row for row in courses if not row.archived]
-    course = match_course(current, name) or match_course(courses, name)
+    year = await load_current_year(session)
+    this_year = [row for row in current if year and year.id in row.years]
+    course = match_course(this_year, name) or match_course(current, name) or match_course(courses, name)
     if course is None:
         raise InvalidInputError(
             _("You have no course with this code or ID."),

@@ -130,6 +130,8 @@ class AdministratorOverview:
     is_sole_administrator: bool  # No other active administrator has signed in.
     machine_warnings: tuple[str, ...] = ()
     retention_reminder: str = ""
+    last_backup_ms: int | None = None
+    is_only_staff: bool = False
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -165,7 +167,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     announcements = await list_recent_announcements(session)
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
-    classes = [row for row in courses if row.is_staff and row.students and not row.archived]
+    classes = [row for row in courses if row.is_staff and row.is_listed and row.students and not row.archived]
     summaries = await session.query(list_grading_summaries, user_id, accommodations)
     return InstructorOverview(
         to_grade=[await _count_unmarked_answers(session, summary) for summary in summaries],
@@ -193,6 +195,9 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         cluster.replacement_warning,
         cluster.storage_notice,
     )
+    backup = await get_backup_state(session)
+    # A single computer is backed up by hand, unless it has a nightly backup that can fail or fall behind.
+    expects_backups = len(cluster.members) > 1 or backup.folder or backup.failed_ms
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
@@ -200,7 +205,9 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         machines_online=sum(row.online for row in cluster.members),
         storage_nodes=sum(row.storage_node for row in cluster.members),
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
-        backup_warning=format_backup_warning(await get_backup_state(session)),
+        backup_warning=format_backup_warning(backup) if expects_backups else "",
+        last_backup_ms=backup.last.created_ms if backup.last else None,
+        is_only_staff=sum(row.active and row.role != Role.STUDENT for row in people) == 1,
         machine_warnings=tuple(filter(None, warnings)),
         retention_reminder=await load_retention_reminder(session),
         is_sole_administrator=administrators < 2,

@@ -55,6 +55,7 @@ from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.home_access.devices import get_device_pins
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.messages.threads import Citation
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version
@@ -437,7 +438,7 @@ class Decryptor:
         """Return the current staff key of a course, or that of the group that `student` belongs to.
 
         Raises:
-            CannotDecryptError: The course is not in the local ledger.
+            CannotDecryptError: The course is not in the local ledger, or its key is provisional.
         """
         return (await self.staff_recipients(course, [student]))[student]
 
@@ -449,6 +450,8 @@ class Decryptor:
                 _("This course is not available on this computer yet."),
                 hint=_("Try again when syncing has finished."),
             )
+        if any(row.is_provisional for row in rows):  # Even a rejected command can reach other nodes' logs.
+            raise CannotDecryptError(Outcome.PROVISIONAL_KEY.message)
         if self._pinned_device is not None:
             await self._check_pins(self._pinned_device, course, rows)
         return {

@@ -8,7 +8,7 @@ broken, so do all its other staff, because whoever forged the key also chose the
 """
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -74,7 +74,9 @@ async def can_open_keys(session: Session, *, course: int) -> bool:
 
 async def list_courses_taught_by(session: Session, *, person: int) -> list[int]:
     """Return the IDs of the courses of every year in which a person is an instructor or assistant."""
-    return [row.course for row in await session.query(list_courses, person) if row.teaches]
+    return [
+        row.course for row in await session.query(list_courses, person) if row.teaches and not row.is_keeper
+    ]
 
 
 async def describe_courses(
@@ -140,20 +142,56 @@ async def _commit(session: Session, command: CourseSetStaff) -> None:
         )
 
 
-async def _build_hand_over(
-    session: Session, course: int, successor: int, leaver: int | None, recovery: RecoveryKey | None
-) -> CourseSetStaff | None:
+async def change_instructors(
+    session: Session,
+    course: int,
+    *,
+    added: Collection[int],
+    removed: Collection[int],
+    recovery: RecoveryKey | None,
+) -> None:
+    """Give a course's key to the people `added`, and take those `removed` off its staff.
+
+    Raises like `hand_over`.
+    """
+    keys, staff = await _open_course(session, course, recovery)
+    staff = [member for member in staff if member.person not in removed]
+    for person in added:
+        staff = _replace_member(staff, None, await _load_successor(session, person))
+    await _commit(session, await _build_change(session, course, keys, staff, recovery))
+
+
+async def _open_course(
+    session: Session, course: int, recovery: RecoveryKey | None
+) -> tuple[_OpenedKeys, list[StaffAccessRow]]:
     # The keys are read before the staff, so nodes reject the command if the staff changes in between.
     if recovery is None or await can_open_keys(session, course=course):
         keys = _OpenedKeys(await load_newest_keys(session, course))
     else:
         keys = await _open_with_kit(session, course, recovery)
     staff = await session.query(list_staff_access, course)
-    if leaver is not None and all(member.person != leaver for member in staff):
-        return None
     if keys.recovered is not None:
         staff = [replace(member, holds_key=False) for member in staff]
+    return keys, staff
+
+
+async def _build_hand_over(
+    session: Session, course: int, successor: int, leaver: int | None, recovery: RecoveryKey | None
+) -> CourseSetStaff | None:
+    keys, staff = await _open_course(session, course, recovery)
+    if leaver is not None and all(member.person != leaver for member in staff):
+        return None
     staff = _replace_member(staff, leaver, await _load_successor(session, successor))
+    return await _build_change(session, course, keys, staff, recovery)
+
+
+async def _build_change(
+    session: Session,
+    course: int,
+    keys: _OpenedKeys,
+    staff: Sequence[StaffAccessRow],
+    recovery: RecoveryKey | None,
+) -> CourseSetStaff:
     if not session.supports(CourseRotateKey):  # Earlier rules cannot keep a member without the key.
         staff = [member for member in staff if member.holds_key]
     if not any(member.holds_key and not member.group for member in staff):

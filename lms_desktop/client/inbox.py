@@ -15,12 +15,12 @@ from lms_desktop.client.audit.rejections import (
     load_author_notices,
     load_staff_notices,
 )
-from lms_desktop.client.cohorts.year_end import is_awaiting_roster
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.years import needs_year_setup
 from lms_desktop.client.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
@@ -31,7 +31,9 @@ from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
+from lms_desktop.client.report_cards.corrected_cards import list_cards_to_sign_again
 from lms_desktop.client.report_cards.own_cards import list_new_cards
+from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
@@ -40,12 +42,12 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
-from lms_desktop.school.courses.year_end import list_copy_invitations
 from lms_desktop.school.discussions.listing import (
     list_topic_reviews,
     list_unread_topic_replies,
 )
 from lms_desktop.school.discussions.posts import TopicPost
+from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.gradebook.grade_transfers import list_open_offers
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests
@@ -58,6 +60,7 @@ from lms_desktop.school.people.recovery_kit import (
     list_kit_events,
 )
 from lms_desktop.school.revisions import list_edit_conflicts
+from lms_desktop.school.submissions.partners import UnconfirmedPartnersRow, list_unconfirmed_partners
 from lms_desktop.school.submissions.receipt_verification import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -89,7 +92,7 @@ MAX_QUESTIONS = 20
 MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
-COPY_NOTICE_TTL_MS = 120 * DAY_MS  # Outlasts the summer holidays.
+
 KIT_NOTICE_TTL_MS = 90 * DAY_MS  # The kit may be used during the holidays.
 CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
 
@@ -100,6 +103,7 @@ class InboxKind(StrEnum):
     FEEDBACK = "feedback"
     MESSAGE = "message"
     REPORT_CARD = "report_card"
+    CORRECTED_CARD = "corrected_card"
     REPLY = "reply"
     TOPIC_REPLY = "topic_reply"
     REPORTED_POSTS = "reported_posts"
@@ -120,9 +124,10 @@ class InboxKind(StrEnum):
     HELD = "held"
     REGRADE = "regrade"
     CLAIM = "claim"
+    PARTNER = "partner"
     TRANSFER = "transfer"
     COPY_COURSE = "copy_course"
-    YEAR_END = "year_end"
+    YEAR_SETUP = "year_setup"
     BACKUP = "backup"
     MACHINE = "machine"
     ALARM = "alarm"
@@ -140,6 +145,7 @@ class InboxItem:
         course: Id of the related course, or 0.
         notice: The details of a rejected command, if the notification is about one.
         post: The post to show in the topic `number`.
+        is_voluntary: It is about a discussion in which the student need not post.
     """
 
     kind: InboxKind
@@ -152,6 +158,7 @@ class InboxItem:
     student: int | None = None
     notice: RejectionNotice | None = None
     post: int | None = None
+    is_voluntary: bool = False
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -175,11 +182,13 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *await _question_items(session),
             *await _topic_review_items(session),
             *await _transfer_items(session),
+            *await _corrected_card_items(session),
             *await _copy_course_items(session),
             *await _late_submission_items(
                 session, await session.query(list_late_submissions, session.person.number, accommodations)
             ),
             *await _claim_items(session, accommodations),
+            *await _partner_items(session),
             *await _held_items(session, accommodations),
             *await _rejected_work_items(session),
             *await _recovery_kit_items(session),
@@ -204,7 +213,14 @@ async def reload_submission_items(
     items = [
         item
         for item in inbox
-        if item.kind not in (InboxKind.CLAIM, InboxKind.HELD, InboxKind.REJECTED_WORK, InboxKind.REJECTED)
+        if item.kind
+        not in (
+            InboxKind.CLAIM,
+            InboxKind.PARTNER,
+            InboxKind.HELD,
+            InboxKind.REJECTED_WORK,
+            InboxKind.REJECTED,
+        )
         and not (item.kind == InboxKind.LATE and item.number in assignments)
     ]
     for assignment in assignments:
@@ -215,6 +231,7 @@ async def reload_submission_items(
             ),
         )
     items += await _claim_items(session, accommodations)
+    items += await _partner_items(session)
     items += await _held_items(session, accommodations)
     items += await _rejected_work_items(session)
     items += await _rejection_items(session)
@@ -340,13 +357,31 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
         title = title.format(title=row.title)
         key = (kind, row.assignment, row.submission)
         items = returned if row.needs_resubmission else new
-        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
+        item = InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course)
+        items.append(replace(item, is_voluntary=row.facts(timestamp).is_voluntary))
     assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
     topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
     return [
         *returned,
         *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
         *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
+    ]
+
+
+async def _corrected_card_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.CORRECTED_CARD
+    title = _("Report card to sign again: {name}")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            title.format(name=row.name),
+            row.title,
+            row.timestamp,
+            row.term,
+            row.course,
+        )
+        for row in await list_cards_to_sign_again(session)
     ]
 
 
@@ -447,17 +482,16 @@ async def _transfer_items(session: Session) -> list[InboxItem]:
 
 
 async def _copy_course_items(session: Session) -> list[InboxItem]:
-    since = await session.now_ms() - COPY_NOTICE_TTL_MS
     return [
         InboxItem(
             InboxKind.COPY_COURSE,
-            (InboxKind.COPY_COURSE, row.course),
-            _("Copy your archived course for the new school year"),
-            row.title,
-            row.archived_at,
-            course=row.course,
+            (InboxKind.COPY_COURSE, pending.row.course),
+            _("Waiting for last year's content"),
+            pending.row.title,
+            pending.row.timestamp,
+            course=pending.row.course,
         )
-        for row in await session.query(list_copy_invitations, session.person.number, since)
+        for pending in await load_pending_copies(session)
     ]
 
 
@@ -609,6 +643,26 @@ async def _claim_items(session: Session, accommodations: Accommodations) -> list
     ]
 
 
+async def _partner_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment with partners to confirm. They can be named after the work is graded."""
+    if not session.supports(UnconfirmedPartnersRow):
+        return []
+    return [
+        InboxItem(
+            InboxKind.PARTNER,
+            (InboxKind.PARTNER, row.assignment),
+            ngettext(
+                "{n} partner to confirm: “{title}”", "{n} partners to confirm: “{title}”", row.partners
+            ).format(n=row.partners, title=row.title),
+            row.course_title,
+            number=row.assignment,
+            course=row.course,
+            student=row.submitter,
+        )
+        for row in await session.query(list_unconfirmed_partners, session.person.number)
+    ]
+
+
 async def _edit_conflict_items(session: Session) -> list[InboxItem]:
     """Return an item per record where the user's edit lost to a concurrent one.
 
@@ -688,9 +742,9 @@ async def _recovery_kit_items(session: Session) -> list[InboxItem]:
 
 async def _administrator_items(session: Session) -> list[InboxItem]:
     items = []
-    if await is_awaiting_roster(session):
-        title = _("Import the new roster to finish the year end.")
-        items.append(InboxItem(InboxKind.YEAR_END, InboxKind.YEAR_END, title, _("People")))
+    if session.supports(CalendarSave) and await needs_year_setup(session):
+        kind = InboxKind.YEAR_SETUP
+        items.append(InboxItem(kind, kind, _("Confirm the school's years"), _("School calendar")))
     cluster = await load_overview(session, include_tutors=False)
     if cluster.status.alarm_text:
         subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")

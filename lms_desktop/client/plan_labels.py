@@ -35,9 +35,7 @@ KINDS = {
     ItemKind.SECTION: (N_("Section"), "book"),
 }
 """Each kind's name and icon, in the order of the Add menu."""
-_INDEX_STATES = {
-    IndexState.PENDING: N_("Tutor: waiting"),
-    IndexState.INDEXED: N_("Tutor: indexed"),
+_INDEX_FAILURES = {
     IndexState.PARTIAL: N_("Tutor: partly indexed"),
     IndexState.SKIPPED: N_("Tutor: not indexed"),
 }
@@ -76,8 +74,9 @@ class PlanLabels:
         if not item.record and item.draft is None:
             return [_("Try again when syncing has finished.")]
         parts = [*self._content_details(item), *self._audience_details(item)]
-        if item.kind in (ItemKind.PAGE, ItemKind.FILE) and (status := self.index_statuses.get(item.record)):
-            parts += [_(_INDEX_STATES[status.state]), str(status.note)]
+        status = self.index_statuses.get(item.record)
+        if item.kind in (ItemKind.PAGE, ItemKind.FILE) and status and status.state in _INDEX_FAILURES:
+            parts += [_(_INDEX_FAILURES[status.state]), str(status.note)]
         if isinstance(item.draft, Draft) and item.draft.row.conflicting:
             parts.append(_("conflicts with another edit"))
         return list(filter(None, parts))
@@ -127,16 +126,14 @@ class PlanLabels:
         return parts
 
     def badges(self, item: PlanItem) -> list[tuple[str, str]]:
-        """Return the (text, tone) of an item's status labels."""
+        """Return the (text, tone) of an item's status labels, the most important first."""
         if item.archived:
             return [(_("Archived"), "")]
         if item.scheduled_at is not None:
             return [(format_schedule(item.scheduled_at, self.zone), "accent")]
         if not item.record:
             return [(_("Draft"), "warning")] if self.plan.course.is_staff else []
-        badges = [(_("Up next"), "accent")] if item is self.next_item else []
-        if item.row.is_updated:
-            badges.append((_("Updated"), "warning"))
+        badges = []
         if item.status is not None:
             state = item.status.status_at(now_ms()).state
             badge = countdown_badge(item.status, now_ms(), self.zone)
@@ -145,7 +142,13 @@ class PlanLabels:
             if state not in (WorkState.NOT_OPEN, WorkState.CLOSED):  # The next badge says these, with a date.
                 badges.append(badge)
         availability = format_availability(item.availability, now_ms(), self.zone)
-        return [*badges, (availability, "warning")] if availability else badges
+        if availability:
+            badges.append((availability, "warning"))
+        if item.row.is_updated:
+            badges.append((_("Updated"), "warning"))
+        if item is self.next_item:
+            badges.append((_("Up next"), "accent"))
+        return badges
 
     def is_done(self, item: PlanItem) -> bool | None:
         """Return whether the student has finished an item or a section, or None if that does not apply."""

@@ -368,17 +368,17 @@ def _try_public(decryptor: Decryptor, row: RecordRow, kind: type[C]) -> C | Cann
 
 
 async def load_copyable_records(
-    session: Session, *, course: int, assignment: int | None = None
+    session: Session, *, course: int, assignment: int | None = None, published_only: bool = False
 ) -> list[LoadedRecord[RecordContent]]:
     """Return the records that a copy of a course, or of one assignment, includes.
 
     Raises like `load_records`, except that comment bank entries that cannot be decrypted are skipped. The
-    copy's preview tells the user how many there are.
+    copy's preview tells the user how many there are. With `published_only`, no course key is needed.
     """
     await session.decryptor.require_current_app()
     records = []
     for kind in RECORD_TYPES.values():
-        if kind.POLICY.copied:
+        if kind.POLICY.copied and (kind.POLICY.readers is Readers.EVERYONE or not published_only):
             records += await load_records(
                 session,
                 kind,
@@ -386,6 +386,7 @@ async def load_copyable_records(
                 assignment=assignment,
                 student=0,
                 skip_locked=kind is BankComment,
+                published_only=published_only,
             )
     return records
 

@@ -47,6 +47,7 @@ class SearchKind(StrEnum):
     ANSWER = "answer"  # an answer shared with the class
     PERSON = "person"
     STUDENT = "student"  # one whom the user teaches
+    HELP = "help"  # a section of a guide
 
 
 @dataclass(frozen=True, slots=True)

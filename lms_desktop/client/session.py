@@ -172,7 +172,6 @@ class Session:
         self._pending_checkpoint: OutboxItem | None = None
         self.checkpoints = CheckpointTracker(link, school.cluster_id, user_data)
         self.user_data = user_data
-        self.user_data = user_data
         self.private_dir = user_data / "private" / str(person.number)
         """Folder for the user's temporary decrypted files."""
         self._autosaves_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
@@ -691,13 +690,15 @@ class Session:
         envelope = self.sign(self.keys, command_id, Void())
         return await self.link.call(Drop(envelope.raw))
 
-    async def send_admin_request(self, request: AdminRequest) -> None:
+    async def send_admin_request(self, request: AdminRequest, *, timeout_s: float | None = None) -> None:
         """Sign and send a request that the local node accepts only from administrators, such as shutdown."""
         node = await self.link.hello()
         if node.machine is None:
             raise NodeRequestError("not_ready", _("This computer has not joined a school yet."))
         signed = SignedRequest(self.person.number, node.machine, node.nonce, encode(request))
-        await self.link.call(RunAdminRequest(signed.sign(self.cluster_id, self.keys.signing).raw))
+        await self.link.call(
+            RunAdminRequest(signed.sign(self.cluster_id, self.keys.signing).raw), timeout_s=timeout_s
+        )
 
     async def _refresh_item(self, item: OutboxItem) -> OutboxItem:
         """Return the item's current state from the outbox, or from the ledger if it has left the outbox."""

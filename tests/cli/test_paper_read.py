@@ -81,7 +81,9 @@ def test_every_page_of_a_shuffled_pile_is_accounted_for(
     ]
 
 
-def test_two_pages_in_one_image_have_a_remedy(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_two_pages_in_one_image_are_read_or_have_a_remedy(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     print_test(tmp_path / "test", 2)
     left, right = (page.image for page in answer_test(tmp_path / "test", 0, 0))
     spread = Image.new("L", (2 * left.width, left.height))
@@ -89,7 +91,10 @@ def test_two_pages_in_one_image_have_a_remedy(tmp_path: Path, capsys: pytest.Cap
     spread.paste(right, (left.width, 0))
     spread.save(tmp_path / "spread.jpg")
     results = read_scans(tmp_path / "test", tmp_path / "spread.jpg")
-    assert select(results["pages"], "status") == [("several_pages",)]
+    assert select(results["pages"], "source_page", "copy", "status") == [(1, 1, "ok"), (1, 2, "ok")]
+    spread.crop((0, 0, left.width * 5 // 4, left.height // 2)).save(tmp_path / "part.jpg")
+    results = read_scans(tmp_path / "test", tmp_path / "part.jpg")
+    assert select(results["pages"], "status") == [("ok",), ("several_pages",)]
     assert "one at a time" in capsys.readouterr().err
 
 

@@ -13,13 +13,14 @@ from typing import IO
 import pytest
 
 from lms_desktop.cli.main import main
-from lms_desktop.cli.reporting import printable
+from lms_desktop.cli.reporting import ExitStatus, printable
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import set_staff
+from lms_desktop.client.courses.terms import new_term
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
@@ -27,8 +28,10 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.records import delete_records, load_records, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
+from lms_desktop.client.rollover.starting import preview_rollover
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
@@ -41,6 +44,7 @@ from tests.support.attendance import mark_lesson
 from tests.support.course_exports import canvas_course, pack
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
+from tests.support.rollover import class_lists, reach_last_day
 from tests.support.shell import HEADER, IMPORT, ROSTER, Shell, read_csv
 
 pytestmark = pytest.mark.integration
@@ -428,3 +432,58 @@ def test_a_usage_error_is_json_too(line: str, capsys: pytest.CaptureFixture[str]
     with pytest.raises(SystemExit, match="2"):
         main([*line.split(), "--json"])
     assert json.loads(capsys.readouterr().out)["error"]["code"] == "usage"
+
+
+def test_the_calendar_is_confirmed_and_next_years_course_is_prepared(shell: Shell) -> None:
+    old = new_term("2090", "One", date(2090, 1, 9), date(2090, 11, 24))
+    asyncio.run(shell.room.admin.send(TermsSave((old,)), label=""))
+    preview = shell.run_without_writes("calendar confirm --dry-run")
+    assert preview["years"][0]["courses"] == [COURSE.title]
+    assert shell.run("calendar confirm")["years"] == preview["years"]
+    assert "overlaps" in str(shell.run("calendar term 2091 One 2090-11-24 2091-11-23", status=3))
+    shell.run("calendar term 2091 One 2091-01-08 2091-11-23")
+    shell.run_without_writes("calendar term 2091 One 2091-01-08 2091-11-23")
+    assert shell.run("calendar holidays 2091 2091-05-01")["years"][1]["holidays"] == ["2091-05-01"]
+    assert shell.run("course create --year 2091", COURSE.code, COURSE.title, user="instructor")["is_new"]
+    assert {row["year"] for row in shell.run("course list")["courses"]} == {"2090", "2091"}
+    shell.run("export grades", COURSE.code, "grades.csv", user="instructor")
+    assert len(read_csv(Path("grades.csv"))) == len(shell.room.students)
+
+
+def test_starting_a_year_twice_starts_one_year_and_rosters_fill_it(shell: Shell) -> None:
+    admin = shell.room.admin
+    asyncio.run(reach_last_day(shell.room))
+    year = asyncio.run(preview_rollover(admin)).year.name
+    preview = shell.run_without_writes(f"year start {year} --dry-run")
+    assert preview["classes"] == {"7A": "8A", "8A": None}
+    assert preview["leavers"] == ["yusuf"]
+    assert "limit is 0" in str(
+        shell.run_without_writes(f"year start {year} --finish", status=ExitStatus.BAD_INPUT)
+    )
+    shell.run(f"year start {year}")
+    Path("roster.csv").write_text(HEADER + "mia,Mia Larsen,student,7A\n")
+    shell.run(f"{IMPORT} --year {year}")
+    finish = f"year start {year} --repeats yusuf --finish"
+    shell.run(finish)
+    shell.run_without_writes(finish)
+    assert asyncio.run(class_lists(admin)) == {"7A": ["mia"], "8A": ["yusuf"]}
+
+
+def test_a_blank_class_cell_counts_against_the_limit_on_removals(shell: Shell) -> None:
+    shell.run(IMPORT)
+    Path("roster.csv").write_text(ROSTER.replace("Quist,student,7A", "Quist,student,"), "utf-8")
+    shell.run_without_writes(f"{IMPORT} --remove-leavers 0", status=ExitStatus.BAD_INPUT)
+    assert shell.run_without_writes(IMPORT)["leavers"] == ["zoe"]
+
+
+def test_an_erased_person_is_not_added_again_from_a_roster(shell: Shell) -> None:
+    admin = shell.room.admin
+    mia = shell.room.students[0].person.number
+    content = asyncio.run(erasure.find_personal_content(admin, person=mia))
+    asyncio.run(erasure.erase_names(admin, person=mia, entries=content.names, reason="Asked"))
+    Path("roster.csv").write_text(ROSTER + "mia,Mia Larsen,student,7A\n", "utf-8")
+    assert "erased" in str(shell.run_without_writes(IMPORT, status=ExitStatus.INCOMPLETE))
+    Path("roster.csv").write_text(ROSTER, "utf-8")
+    assert len(shell.run(f"{IMPORT} --erasures-checked")["new"]) == 3
+    Path("roster.csv").write_text(ROSTER + "dev,Dev Patel,student,7A\n", "utf-8")
+    assert shell.run(IMPORT)["new"] == ["dev"]

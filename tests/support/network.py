@@ -1,7 +1,7 @@
 """The test network: one namespace per machine and one for the switch, or plain loopback without root.
 
 Rates are limited with a token bucket filter (tbf), and packets are dropped with iptables at the receiver,
-after they have used the link, as on Wi-Fi. No delay is added, because not every kernel has netem. Nothing is
+after they have used the link, as on Wi-Fi. `link_delay` adds delay. Nothing is
 connected to the host's network, and closing the network removes everything.
 """
 

@@ -170,8 +170,11 @@ class Pen:
         image.paste(_to_image(np.asarray(image.crop(area)) * (1 - cover * grain * darkness)), area)
 
 
-def print_bubble_test(questions: int, copies: int = 1, *, answer_sheet: bool = False) -> PrintedTest:
-    """Print questions with four options. Every fifth allows several, and every fourth is a column."""
+def print_bubble_test(questions: int, copies: int = 1, **settings: Any) -> PrintedTest:
+    """Print questions with four options. Every fifth allows several, and every fourth is a column.
+
+    `settings` are fields of `PrintOptions`.
+    """
     bank = {}
     for number in range(questions):
         padding = " is the name of this one" * 2 if number % 4 == 3 else ""
@@ -182,7 +185,7 @@ def print_bubble_test(questions: int, copies: int = 1, *, answer_sheet: bool = F
         bank[number] = QuizItem("Which planet is red?", kind(answers(**options)), 100)
     key = build_quiz(QuizPlan(tuple(map(FixedQuestion, bank)), QuizSettings()), bank, b"secret")
     names = [CopyToPrint(f"Student {number}", number.to_bytes(2)) for number in range(copies)]
-    return asyncio.run(print_quiz("Planets", PrintOptions(answer_sheet=answer_sheet), names, key))
+    return asyncio.run(print_quiz("Planets", PrintOptions(**settings), names, key))
 
 
 def render_pages(pdf: bytes, dpi: int = 150) -> Iterator[Image.Image]:
@@ -190,6 +193,32 @@ def render_pages(pdf: bytes, dpi: int = 150) -> Iterator[Image.Image]:
     with closing(pypdfium2.PdfDocument(pdf)) as document:
         for page in document:
             yield page.render(dpi / 72, grayscale=True).to_pil().copy()
+
+
+def _cut_sheets(pdf: bytes, layout: PrintLayout, dpi: int) -> Iterator[Image.Image]:
+    """Yield the layout's pages, cutting apart those that were printed on one page."""
+    first = layout.copies[0].pages[0]
+    for image in render_pages(pdf, dpi):
+        yield from cut_up(
+            image, round(image.width * image.height * (720 / dpi) ** 2 / first.width / first.height)
+        )
+
+
+def cut_up(image: Image.Image, count: int) -> list[Image.Image]:
+    """Cut a page into one, two or four sheets."""
+    rows = np.array_split(np.asarray(image), min(count, 2))
+    return [
+        Image.fromarray(part).copy() for row in rows for part in np.array_split(row, max(count // 2, 1), 1)
+    ]
+
+
+def side_by_side(images: Sequence[Image.Image], columns: int = 2) -> Image.Image:
+    """Lay sheets of one size on a scanner's glass, row by row."""
+    width, height = images[0].size
+    glass = Image.new("L", (columns * width, math.ceil(len(images) / columns) * height), 255)
+    for index, image in enumerate(images):
+        glass.paste(image, (index % columns * width, index // columns * height))
+    return glass
 
 
 def write_copies(
@@ -210,7 +239,7 @@ def write_copies(
         habit: How everyone marks. By default, most students fill bubbles and the others cross or tick them.
     """
     rng = random.Random(seed)
-    images = render_pages(pdf, dpi)
+    images = _cut_sheets(pdf, layout, dpi)
     written = []
     for number, copy in enumerate(layout.copies, 1):
         pen = Pen(rng, habit)

@@ -3,8 +3,10 @@
 from datetime import date, timedelta
 
 from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.gradebook.gradebook import TermOverride
 from lms_desktop.school.gradebook.terms import SchoolTerm
 
 
@@ -21,3 +23,10 @@ async def define_terms(admin: Session) -> list[SchoolTerm]:
     terms = three_terms(to_local(await admin.now_ms(), admin.zone).date())
     await save_terms(admin, terms)
     return terms
+
+
+async def save_old_override(
+    staff: Session, course_id: int, term_id: int, student: int, percent: int | None
+) -> None:
+    """Save a draft in the gradebook's column for a term's override, as release 0.2.0 did."""
+    await save_record(staff, TermOverride(percent), course=course_id, student=student, slot=term_id)

@@ -12,6 +12,9 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.years import load_years
+from lms_desktop.client.gradebook.year_setup import confirm_years, preview_years
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.submit import open_own_submission
@@ -21,7 +24,9 @@ from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.outbox.orphan_reader import read_orphans
 from lms_desktop.node.transport.cluster_file import load_cluster_info
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
@@ -141,3 +146,27 @@ def test_this_build_writes_a_small_complete_golden_school(tmp_path: Path) -> Non
     asyncio.run(write_golden_school(tmp_path / "release"))
     assert (tmp_path / "release" / ARCHIVE_FILE).stat().st_size < 2 << 20
     asyncio.run(assert_opens(tmp_path / "release", tmp_path / "school", 1))
+
+
+@pytest.mark.integration
+@pytest.mark.real_kdf
+def test_confirming_school_years_changes_nothing_that_users_see(tmp_path: Path) -> None:
+    async def confirm(node: DemoNode) -> None:
+        await node.wait_until_ready()
+        await wait_for_voters((node,))
+        admin = await golden.sign_in(node, "ines")
+
+        async def has_new_rules() -> bool:
+            await admin.refresh_settings()
+            return admin.supports(CalendarSave)
+
+        await eventually(has_new_rules)
+        await confirm_years(admin, await preview_years(admin))
+        (year,) = await load_years(admin)
+        assert {row.years for row in await list_courses(admin)} == {(year.id,)}
+        assert {row.year for row in await admin.query(list_cohorts)} <= {year.id}
+        await assert_unchanged(node, golden)
+
+    golden = unpack(RELEASES / "0.2.0", tmp_path)
+    with another_computer(tmp_path, golden.written_ms + DAY) as node:
+        asyncio.run(confirm(node))

@@ -1,14 +1,11 @@
 """Each of these faults, applied to a copy of the source, must fail the test that is named beside it."""
 
-import os
-import shutil
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from tests.support.mutations import read_module, run_with_fault
+
 FORMATS = "upgrade/test_frozen.py::test_formats_have_only_versioned_additions"
 RULES = "upgrade/test_frozen.py::test_rules_keep_their_outcomes_and_effects"
 VECTORS = "upgrade/test_frozen.py::test_draws_scores_and_totals_keep_their_results"
@@ -194,26 +191,11 @@ FAULTS = {
 
 def test_every_fault_matches_its_source() -> None:
     for name, (module, _test, old, _new) in FAULTS.items():
-        assert old in (ROOT / "lms_desktop" / module).read_text("utf-8"), name
+        assert old in read_module(module), name
 
 
 @pytest.mark.slow
 @pytest.mark.real_subprocesses
 @pytest.mark.parametrize(("module", "test", "old", "new"), FAULTS.values(), ids=list(FAULTS))
 def test_fault_is_detected(tmp_path: Path, module: str, test: str, old: str, new: str) -> None:
-    for folder in ("lms_desktop", "tests", "resources", "packaging"):
-        shutil.copytree(ROOT / folder, tmp_path / folder)
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
-    path = tmp_path / "lms_desktop" / module
-    source = path.read_text("utf-8")
-    path.write_text(source.replace(old, new, 1), "utf-8")
-    result = subprocess.run(
-        [sys.executable, "-m", "pytest", "-xq", "--tb=line", f"tests/{test}"],
-        cwd=tmp_path,
-        env={**os.environ, "PYTHONPATH": str(tmp_path)},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    print(result.stdout)
-    assert "1 failed" in result.stdout
+    assert "1 failed" in run_with_fault(tmp_path, module, old, new, f"tests/{test}")

@@ -98,7 +98,7 @@ async def update_during_an_exam(school: DemoSchool, golden: GoldenSchool, previo
 
 def run_commands(shell: Shell) -> None:
     course = shell.room.course
-    shell.run(IMPORT)
+    shell.run(IMPORT, "--erasures-checked")  # The old school erased a student.
     shell.assert_newest_codes_work()
     assert shell.run(f"export attendance {course} days.csv", user="instructor")["lessons"] == 1
     shell.run(f"export grades {course} grades.csv", user="instructor")

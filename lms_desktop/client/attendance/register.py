@@ -19,6 +19,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.attendance.attendance import (
     MAX_LESSONS_PER_DAY,
     AttendeeRow,
+    LessonAction,
     LessonChange,
     Mark,
     list_attendees,
@@ -111,12 +112,14 @@ class Attendee:
 
     Attributes:
         periods: The first and last day of each enrolment. The current one ends on `date.max`.
+        whole_last_days: Those last days on which the student stayed until midnight, as in corrected dates.
     """
 
     student: int
     name: str
     username: str
     periods: tuple[tuple[date, date], ...]
+    whole_last_days: frozenset[date] = frozenset()
 
     @property
     def has_left(self) -> bool:
@@ -133,7 +136,7 @@ class Attendee:
         mark.
         """
         day = lesson.key.day
-        if lesson.mark_of(self.student) is Mark.UNMARKED:
+        if lesson.mark_of(self.student) is Mark.UNMARKED and day not in self.whole_last_days:
             return any(first <= day < last for first, last in self.periods)
         return self.is_enrolled_on(day)
 
@@ -243,17 +246,21 @@ async def load_taught_course(session: Session, course: int) -> CourseRow:
 
 
 async def load_attendance(
-    session: Session, *, course: int, first: date = date.min, last: date = date.max
+    session: Session, *, course: int, first: date = date.min, last: date = date.max, as_of: int | None = None
 ) -> dict[int, AttendanceSummary]:
     """Return the totals of current and former students, by student. See `load_register`.
 
     The result is empty unless the user is an instructor of the course, and the school has attendance.
+
+    Args:
+        as_of: Leave out changes that were made after this cluster time, in Unix ms. Marks that an offline
+            computer took earlier count, whenever they arrive.
     """
     rows = await session.query(get_course, course, session.person.number)
     if not (rows and rows[0].is_staff and session.supports(LessonChange)):
         return {}
     attendees, erased = await _load_attendees(session, course)
-    return _summarise_all(attendees, await _load_lessons(session, course, first, last, erased))
+    return _summarise_all(attendees, await _load_lessons(session, course, first, last, erased, as_of))
 
 
 async def load_recent_attendance(
@@ -311,16 +318,21 @@ async def _load_attendees(session: Session, course: int) -> tuple[list[Attendee]
 
 
 async def _load_lessons(
-    session: Session, course: int, first: date, last: date, erased: Mapping[int, LastErasureRow]
+    session: Session,
+    course: int,
+    first: date,
+    last: date,
+    erased: Mapping[int, LastErasureRow],
+    as_of: int | None = None,
 ) -> list[Lesson]:
     """Return the lessons from day `first` to day `last`, oldest first. Deleted lessons have no marks."""
     slots = range(LessonKey(first).slot, LessonKey(last, MAX_LESSONS_PER_DAY).slot + 1)
-    saves = await _load_saves(session, course, slots, erased)
+    saves = await _load_saves(session, course, slots, erased, as_of)
     return [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]
 
 
 async def _load_saves(
-    session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow]
+    session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow], as_of: int | None
 ) -> dict[int, list[LessonSave]]:
     # The outbox is read first, so that a save that commits meanwhile is not missed.
     queued = []
@@ -332,13 +344,19 @@ async def _load_saves(
     for row, change in zip(rows, await decrypt_records(session, rows, LessonChange), strict=True):
         if isinstance(change, CannotDecryptError):
             raise change
-        saves[row.slot].append(_to_save(row.item, row.author_name, change, erased))
+        if as_of is None or row.timestamp <= as_of or _began_before(change, as_of):
+            saves[row.slot].append(_to_save(row.item, row.author_name, change, erased))
     committed = {row.item for row in rows}
     for edit in queued:
-        if edit.slot in slots and edit.item not in committed:
+        is_in_time = as_of is None or _began_before(edit.change, as_of)
+        if edit.slot in slots and edit.item not in committed and is_in_time:
             save = _to_save(edit.item, session.person.name, edit.change, erased, is_pending=True)
             saves[edit.slot].append(save)
     return saves
+
+
+def _began_before(change: LessonChange, time_ms: int) -> bool:
+    return change.action is LessonAction.MARK and change.log_time < time_ms
 
 
 def _to_save(
@@ -362,17 +380,22 @@ def to_attendees(rows: Sequence[AttendeeRow], zone: str) -> list[Attendee]:
     The students of the course's first day also belong to any earlier lesson, so that a paper register from
     before the school used the app can be entered.
     """
-    first_day = min((_day(row.gaps[0][1], zone) for row in rows), default=date.min)
+    first_day = min((_day(row.first_roster or row.gaps[0][1], zone) for row in rows), default=date.min)
     return [_attendee(row, first_day, zone) for row in rows]
 
 
 def _attendee(row: AttendeeRow, first_day: date, zone: str) -> Attendee:
     starts = [_day(joined_at, zone) for _left_at, joined_at in row.gaps]
-    ends = [_day(left_at, zone) for left_at, _joined_at in row.gaps[1:]]
-    ends.append(date.max if row.left_at is None else _day(row.left_at, zone))
+    departures = [left_at for left_at, _joined_at in row.gaps[1:]]
+    if row.left_at is not None:
+        departures.append(row.left_at)
+    ends = [_day(left_at - 1, zone) for left_at in departures]
+    whole = frozenset(day for day, left_at in zip(ends, departures, strict=True) if day < _day(left_at, zone))
+    if row.left_at is None:
+        ends.append(date.max)
     if starts[0] == first_day:
         starts[0] = date.min
-    return Attendee(row.student, row.name, row.username, tuple(zip(starts, ends, strict=True)))
+    return Attendee(row.student, row.name, row.username, tuple(zip(starts, ends, strict=True)), whole)
 
 
 def _day(time_ms: int, zone: str) -> date:

@@ -8,9 +8,8 @@ from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit import rejections
-from lms_desktop.school.audit.held_changes import Review, list_held_changes
+from lms_desktop.school.audit.held_changes import Review, is_grading_or_attendance, list_held_changes
 from lms_desktop.school.audit.rejections import (
     WORK_KINDS,
     RejectionRow,
@@ -19,20 +18,15 @@ from lms_desktop.school.audit.rejections import (
     UnsentWorkReport,
 )
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
-from lms_desktop.school.gradebook.gradebook import ManualGrade
-from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.outcomes import Outcome, outcome_message
-from lms_desktop.school.quizzes.quiz_records import QuizMark
-from lms_desktop.school.records import RECORD_TYPES, OwnRecordSave, RecordSave, record_label
-from lms_desktop.school.report_cards.term_reports import TermDraft
+from lms_desktop.school.records import OwnRecordSave, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 
 MAX_NOTICES: Final = 20
-_GRADING_RECORDS: Final = (LessonChange, ManualGrade, QuizMark, TermDraft, AnnotationBatch)
 
 _REASONS: Final[dict[int, str]] = {
     Outcome.BAD_SIGNATURE: N_("The passphrase was reset while it was waiting to sync."),
@@ -103,13 +97,6 @@ class RejectionNotice:
     def is_for_submission(self) -> bool:
         """Whether the notice is about a rejected submission."""
         return self.row.kind in WORK_KINDS
-
-
-def is_grading_or_attendance(kind: int, record_type: str) -> bool:
-    """Return whether instructors can accept a held command of this kind, instead of having to redo it."""
-    if kind == RecordSave.KIND:
-        return record_type in RECORD_TYPES and issubclass(RECORD_TYPES[record_type], _GRADING_RECORDS)
-    return kind in (GradeDraft.KIND, GradeCorrect.KIND)
 
 
 def describe_reason(code: int) -> str:

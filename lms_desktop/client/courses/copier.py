@@ -25,6 +25,7 @@ from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.dates import shift_optional
 from lms_desktop.client.courses.drafts import Content, Draft, copy_as_draft, publish
 from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.records import LoadedRecord, save_record
 from lms_desktop.client.session import Session
@@ -74,10 +75,21 @@ class Copier:
         Raises:
             CannotDecryptError, NodeRequestError: Its files are not available.
         """
-        if item.place is not None:
-            for entry in await self._session.query(list_plan_entries, self._course):
-                if entry.plan_id == item.place.plan_id and entry.record:
-                    return entry.record
+        try:
+            return await self.find_item(item) or await self._write_item(item)
+        except CommandRejectedError:
+            if number := await self.find_item(item):  # A colleague's app is making the same copy.
+                return number
+            raise
+
+    async def find_item(self, item: ItemCopy) -> int | None:
+        """Return the current ID of an item's copy, or None if the course has none."""
+        if item.place is None:
+            return None
+        entries = await self._session.query(list_plan_entries, self._course)
+        return next((entry.record for entry in entries if entry.plan_id == item.place.plan_id), None)
+
+    async def _write_item(self, item: ItemCopy) -> int:
         if item.is_draft:
             sent = await copy_as_draft(
                 self._session,

@@ -3,7 +3,7 @@
 The copy has no students, and its creator is its instructor. Drafts stay drafts, solutions become drafts
 again, and items published while the course ran are scheduled for the same point in the copy. Dates shift by
 whole days in their own time zone, across daylight saving changes. Past holidays are dropped. Terms that
-staff chose for items, and the terms' weights, move with the dates.
+staff chose for items, and the terms' weights, move with the dates (see `calendar_shift`).
 """
 
 import dataclasses
@@ -11,20 +11,28 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date, timedelta
+from statistics import median
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import LatePolicy
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.courses.calendar_shift import CalendarShift
 from lms_desktop.client.courses.copier import Copier, ItemCopy, UnfinishedCopy
 from lms_desktop.client.courses.course import get_course, list_courses, prepare_course
 from lms_desktop.client.courses.dates import shift_by_days, shift_dates
 from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
 from lms_desktop.client.courses.placement import Placement, move
-from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
-from lms_desktop.client.courses.terms import load_terms, shift_scheme_terms
+from lms_desktop.client.courses.scheme import (
+    load_default_scheme,
+    load_latest_scheme,
+    load_scheme,
+    store_scheme,
+)
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -41,7 +49,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentRow,
     list_assignments,
 )
-from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.courses.materials import (
     Material,
     MaterialRow,
@@ -50,12 +58,11 @@ from lms_desktop.school.courses.materials import (
 )
 from lms_desktop.school.courses.plan import PlanEntryRow, list_plan_entries
 from lms_desktop.school.courses.sections import SectionRow, list_sections
-from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
-from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.quizzes.bank import QuizDraft
-from lms_desktop.school.records import RecordContent, get_stable_id, list_records
+from lms_desktop.school.records import RECORD_TYPES, Readers, RecordContent, get_stable_id, list_records
 from lms_desktop.school.schema import remap_ids
 from lms_desktop.school.tutor.tutor import TutorSettingRow, list_stored_tutor_settings
 
@@ -91,7 +98,8 @@ class CopyPreview:
 
     Attributes:
         source: The original course's ID.
-        days: How much later the dates are.
+        shift: How the dates move.
+        year: The ID of the copy's school year, or 0 for the current one.
         contents: The sections, materials and draft announcements.
         tutor: Tutor settings by original assignment id. Key 0 holds the course default.
         unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
@@ -100,7 +108,8 @@ class CopyPreview:
     """
 
     source: int
-    days: int
+    shift: CalendarShift
+    year: int
     content: Course
     contents: tuple[ItemCopy, ...]
     assignments: tuple[CopiedAssignment, ...]
@@ -127,11 +136,20 @@ class CopyPreview:
 
 
 async def preview_copy(
-    session: Session, *, course: int, days: int, setup_ms: int | None = SETUP_WINDOW_MS
+    session: Session,
+    *,
+    course: int,
+    days: int = 0,
+    year: int = 0,
+    setup_ms: int | None = SETUP_WINDOW_MS,
+    published_only: bool = False,
 ) -> CopyPreview:
-    """Plan a course copy whose dates are `days` later, without writing anything.
+    """Plan a course copy, without writing anything.
 
     Args:
+        days: How much later the dates are. The copy belongs to the school year that they reach.
+        year: Instead of `days`, the ID of a school year into which to copy term for term.
+        published_only: Leave out everything that needs the course's key.
         setup_ms: Items published more than this long after the first one are scheduled, or stay drafts if
             their new time has passed. With None, every published item except solutions is visible
             immediately.
@@ -145,16 +163,18 @@ async def preview_copy(
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
     entries = await session.query(list_plan_entries, course)
     sections = await session.query(list_sections, course)
-    records = await load_course_records(session, course, assignments)
-    drafts = await list_drafts(session, course=course)
+    records = await load_course_records(session, course, assignments, published_only=published_only)
+    drafts = () if published_only else await list_drafts(session, course=course)
     tutor_settings = await session.query(list_stored_tutor_settings, course)
     now = await session.now_ms()
 
+    shift, year_id = await _choose_shift(
+        session, original, [row.content.due for row in assignments], days, year
+    )
     dates = _NewDates(
-        days=days,
+        shift=shift,
         zone=session.zone,
         now=now,
-        terms=await load_terms(session),
         old_start=min([now, *(row.published for row in materials), *(row.published for row in assignments)]),
         setup_ms=setup_ms,
         published=_publication_times(entries, sections, materials, assignments),
@@ -163,7 +183,8 @@ async def preview_copy(
     copied_assignments = dates.copy_assignments(assignments, drafts)
     return CopyPreview(
         source=course,
-        days=days,
+        shift=shift,
+        year=year_id,
         content=original.content,
         contents=dates.copy_contents(sections, materials, drafts),
         assignments=copied_assignments,
@@ -174,6 +195,32 @@ async def preview_copy(
     )
 
 
+async def _choose_shift(
+    session: Session, course: CourseRow, due_dates: Sequence[int], days: int, year_id: int
+) -> tuple[CalendarShift, int]:
+    """Return how a copy's dates move, and the ID of its school year or 0."""
+    terms = await load_terms(session)
+    years = {year.id: year for year in await load_years(session)}
+    if not course.years:
+        return CalendarShift(days, terms), year_id
+    old = years[course.years[0]]
+    if year_id in years:
+        return CalendarShift.between(old, years[year_id], terms), year_id
+    due_days = [to_local(due, session.zone).toordinal() for due in due_dates if due != NO_DUE_DATE]
+    middle = median(due_days or [old.first, old.last]) + days
+    reached = [year.id for year in years.values() if not year.finished and year.first <= middle]
+    return CalendarShift(days, terms), reached[-1] if reached else 0
+
+
+async def has_private_content(session: Session, course: int) -> bool:
+    """Return whether a course has drafts or records that only a holder of its key can copy."""
+    for kind in RECORD_TYPES.values():
+        is_private = kind.POLICY.copied and kind.POLICY.readers is not Readers.EVERYONE
+        if is_private and await session.query(list_records, kind.TYPE, 0, course):
+            return True
+    return bool(await session.query(school_drafts.list_drafts, course))
+
+
 @dataclass(frozen=True, slots=True)
 class _NewDates:
     """Decides when each item of a course copy is due, and whether it is published, scheduled or a draft.
@@ -181,10 +228,9 @@ class _NewDates:
     Times are Unix ms. `published` and `places` are keyed by the current IDs of the original items.
     """
 
-    days: int
+    shift: CalendarShift
     zone: str
     now: int
-    terms: Sequence[SchoolTerm]
     old_start: int
     setup_ms: int | None
     published: dict[int, int]
@@ -258,25 +304,27 @@ class _NewDates:
         return shifted if shifted > self.now else None
 
     def _shift_time(self, time: int) -> int:
-        return shift_by_days(time, self.days, self.zone)[0]
+        return shift_by_days(time, self.shift.days_at(time, zone=self.zone), self.zone)[0]
 
     def _shift(self, item: ItemCopy, number: int, stable_id: int) -> CopiedAssignment:
         original = item.content
         assert isinstance(original, Assignment)
-        shifted = shift_dates(original, timedelta(days=self.days), original.zone)
-        _due, is_dst_adjusted = shift_by_days(original.due, self.days, original.zone)
+        days = self.shift.days_at(original.due, original.closes, original.opens, zone=self.zone)
+        shifted = shift_dates(original, timedelta(days=days), original.zone)
+        _due, is_dst_adjusted = shift_by_days(original.due, days, original.zone)
         item = dataclasses.replace(item, content=shifted)
         return CopiedAssignment(item, original.due, is_dst_adjusted, number, stable_id)
 
     def _shift_terms(self, content: RecordContent) -> RecordContent:
         if not isinstance(content, CourseScheme):
             return content
-        return replace(content, scheme=shift_scheme_terms(content.scheme, self.terms, self.days))
+        return replace(content, scheme=self.shift.shift_scheme(content.scheme))
 
     def _shift_quiz(self, content: RecordContent) -> RecordContent:
         if not isinstance(content, QuizDraft):
             return content
-        return shift_dates(replace(content, students=()), timedelta(days=self.days), self.zone)
+        days = self.shift.days_at(content.due, content.closes, content.opens, zone=self.zone)
+        return shift_dates(replace(content, students=()), timedelta(days=days), self.zone)
 
 
 def _drop_holidays(content: RecordContent, first_day: date) -> RecordContent:
@@ -322,7 +370,7 @@ def _publication_times(
 
 
 async def load_course_records(
-    session: Session, course: int, assignments: Sequence[AssignmentRow]
+    session: Session, course: int, assignments: Sequence[AssignmentRow], *, published_only: bool = False
 ) -> list[LoadedRecord[RecordContent]]:
     """Return the records, such as rubrics and quiz drafts, that a copy of the course needs.
 
@@ -335,7 +383,7 @@ async def load_course_records(
     placed = {entry.plan_id: entry.record or 0 for entry in await session.query(list_plan_entries, course)}
     scheme = await load_scheme(session, course)
     records = []
-    for record in await load_copyable_records(session, course=course):
+    for record in await load_copyable_records(session, course=course, published_only=published_only):
         content = record.content
         if isinstance(content, QuizDraft):
             slot = record.row.slot
@@ -395,21 +443,39 @@ async def copy_course(
             hint=_("Copy it without the publication schedule, or archive some items first."),
         )
     await settle_outbox(session)
-    unfinished = UnfinishedCopy(session, plan.source, plan.days, content.code, content.title)
+    unfinished = UnfinishedCopy(session, plan.source, plan.shift.days, content.code, content.title)
     course = await unfinished.find()
     if course is None or not await _can_edit(session, course):
-        course = await _create_course(session, content, plan.source, unfinished)
-    failures = await _CourseCopy(session, course, plan).run(on_progress)
+        course = await _create_course(session, content, plan, unfinished)
+    failures = await fill_course(session, plan, course, on_progress=on_progress)
     await unfinished.finish()
     return course, failures
+
+
+async def fill_course(
+    session: Session,
+    plan: CopyPreview,
+    course: int,
+    *,
+    has_published: bool = False,
+    on_progress: Callable[[int, int], None],
+) -> list[tuple[str, str]]:
+    """Add what an existing course lacks of a preview, and return (name, reason) for each failure.
+
+    Args:
+        has_published: The published items were copied earlier. Any that staff have deleted stay deleted.
+    """
+    return await _CourseCopy(session, course, plan, has_published).run(on_progress)
 
 
 async def _can_edit(session: Session, course: int) -> bool:
     return any(row.course == course and row.is_staff for row in await list_courses(session))
 
 
-async def _create_course(session: Session, content: Course, source: int, unfinished: UnfinishedCopy) -> int:
-    build = await prepare_course(session, content, copy_of=source)
+async def _create_course(
+    session: Session, content: Course, plan: CopyPreview, unfinished: UnfinishedCopy
+) -> int:
+    build = await prepare_course(session, content, copy_of=plan.source, year=plan.year)
     command_id = session.new_command_id()
     envelope = session.sign(session.keys, command_id, build(command_id))
     await unfinished.start(command_id.reference)
@@ -420,7 +486,8 @@ async def _create_course(session: Session, content: Course, source: int, unfinis
 class _CourseCopy:
     """Fills a course from a preview. Assignments come first, because the rest refers to their new IDs."""
 
-    def __init__(self, session: Session, course: int, plan: CopyPreview) -> None:
+    def __init__(self, session: Session, course: int, plan: CopyPreview, has_published: bool) -> None:
+        self._has_published = has_published
         self._session = session
         self._course = course
         self._plan = plan
@@ -432,7 +499,9 @@ class _CourseCopy:
         plan = self._plan
         await self._reserve_order()
         await self._add_tutor_setting(original=0, copy=0)
-        contents = await self._without_copied_announcements(plan.contents)
+        contents = await self._without_copied_announcements(
+            [item for item in plan.contents if self._is_wanted(item)]
+        )
         total = len(plan.assignments) + len(contents)
         for done, assignment in enumerate(plan.assignments):
             on_progress(done, total)
@@ -445,7 +514,35 @@ class _CourseCopy:
         for record in plan.records:
             with self._reporting_failure(_(record.content.POLICY.label)):
                 await self._copier.add_record(await self._with_default_lateness(record), self._new_ids)
+                if isinstance(record.content, CourseScheme):
+                    await self._add_missing_rules(record.content.scheme)
+        await self._keep_default_weighting()
         return self._failures
+
+    async def _keep_default_weighting(self) -> None:
+        """Make the copy of an older course without a saved scheme add up points, as that course does."""
+        replaces, scheme = await load_latest_scheme(self._session, self._course)
+        saved, original = await load_latest_scheme(self._session, self._plan.source)
+        if replaces is None and saved is None and scheme.weighted_by_term and not original.weighted_by_term:
+            await store_scheme(self._session, self._course, replace(original, late=scheme.late), None)
+
+    def _is_wanted(self, item: ItemCopy) -> bool:
+        return item.source is not None or not self._has_published
+
+    async def _add_missing_rules(self, original: GradingScheme) -> None:
+        """Give their categories and terms to the items that were copied after the grading scheme."""
+        replaces, scheme = await load_latest_scheme(self._session, self._course)
+        names = [category.name for category in scheme.categories]
+        old_names = dict(enumerate(category.name for category in original.categories))
+        known = {rule.item for rule in scheme.rules}
+        updated = scheme
+        for rule in remap_ids(original.rules, self._new_ids):
+            if rule.item in known:
+                continue
+            name = old_names.get(rule.category)
+            updated = updated.with_rule(replace(rule, category=names.index(name) if name in names else None))
+        if updated != scheme:
+            await store_scheme(self._session, self._course, updated, replaces)
 
     @contextmanager
     def _reporting_failure(self, name: str) -> Iterator[None]:
@@ -476,7 +573,12 @@ class _CourseCopy:
         return missing
 
     async def _add_assignment(self, assignment: CopiedAssignment) -> None:
-        number = await self._copier.add_item(assignment.item)
+        item = assignment.item
+        number = await (
+            self._copier.add_item(item) if self._is_wanted(item) else self._copier.find_item(item)
+        )
+        if number is None:
+            return
         (row,) = await self._session.query(get_stable_id, self._course, number)
         self._new_ids[assignment.number] = row.stable_id
         self._new_ids[assignment.stable_id] = row.stable_id
@@ -485,8 +587,9 @@ class _CourseCopy:
     async def _add_tutor_setting(self, *, original: int, copy: int) -> None:
         if original in self._plan.tutor:
             with self._reporting_failure(_("Tutor")):
-                offset = timedelta(days=self._plan.days)
-                await self._copier.add_tutor_setting(self._plan.tutor[original], copy, offset)
+                setting = self._plan.tutor[original]
+                days = self._plan.shift.days_at(setting.ends, setting.starts, zone=self._session.zone)
+                await self._copier.add_tutor_setting(setting, copy, timedelta(days=days))
 
     def _relink_solutions(self, item: ItemCopy) -> ItemCopy:
         """If an item holds an assignment's solutions, point it at the copy of that assignment.

@@ -67,6 +67,7 @@ from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import PersonRow, Role, list_people
 from lms_desktop.school.queries import Row
 from lms_desktop.school.report_cards.cards import ReportCard, get_card_course
+from lms_desktop.school.report_cards.class_teachers import list_card_readers
 from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
@@ -205,9 +206,12 @@ async def load_course_header(session: Session, course: int) -> CourseHeader:
     row = await get_course(session, course)
     groups = await session.query(list_groups, course) if row.is_assistant else []
     announcements = await list_announcements(session, course) if row.teaches or row.is_student else []
+    readers = await session.query(list_card_readers) if row.is_class_page else []
+    keepers = {reader.person for reader in readers if reader.course == course and reader.is_keeper}
+    staff = [member for member in await session.query(list_members, course) if member.staff]
     return CourseHeader(
         row,
-        tuple(member.name for member in await session.query(list_members, course) if member.staff),
+        tuple(member.name for member in staff if member.person not in keepers),
         tuple(group.title for group in groups if session.person.number in group.assistants),
         sum(item.new for item in announcements),
         row.is_staff and session.supports(ReportCard) and bool(await session.query(get_card_course, course)),
@@ -254,14 +258,17 @@ async def get_material(session: Session, material: int) -> MaterialRow:
     return _first_or_raise(rows, _("This material is not on this computer yet."))
 
 
-async def create_course(session: Session, content: Course) -> WriteResult:
-    """Create a course and its first staff key generation, with the user as its instructor."""
+async def create_course(session: Session, content: Course, *, year: int = 0) -> WriteResult:
+    """Create a course and its first staff key generation, with the user as its instructor.
+
+    `year` is the ID of its school year, or 0 for the current one.
+    """
     label = _("New course “{title}”").format(title=content.title)
-    return await session.send(await prepare_course(session, content), label=label)
+    return await session.send(await prepare_course(session, content, year=year), label=label)
 
 
 async def prepare_course(
-    session: Session, content: Course, copy_of: int | None = None
+    session: Session, content: Course, copy_of: int | None = None, *, year: int = 0
 ) -> Callable[[CommandRef], CourseCreate]:
     """Return a function that builds the command of `create_course` for a command ID."""
     recovery = Recipient(1, (await session.query(get_school))[0].recovery)
@@ -271,7 +278,7 @@ async def prepare_course(
         generation = create_key_generation(
             session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
         )
-        return CourseCreate(content, generation, copy_of)
+        return CourseCreate(content, generation, copy_of, year)
 
     return build
 

@@ -4,6 +4,7 @@ Automatic rotation never adds a reader. Whoever issues an invitation can redeem 
 reset gets the course key only when a key holder confirms that the new personal key is really theirs.
 """
 
+import asyncio
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -51,19 +52,25 @@ class NewestKey:
     key: EncryptionKey
 
 
+class _RotationLock(asyncio.Lock):
+    """Keeps two tasks of one session from rotating the same key."""
+
+
 async def rotate_exposed_keys(session: Session) -> None:
-    """Rotate every exposed course key that the user holds, current courses first.
+    """Rotate every exposed or provisional course key that the user holds, current courses first.
 
     Nothing is queued without a quorum, because the staff may have changed by the time it commits. A course
     that cannot be rotated now stays exposed until the next call.
     """
-    for course in await _list_held_courses(session):
-        if course.is_exposed and await _can_rotate(session):
-            try:
-                command = await _build_rotation(session, course.course)
-                await session.send(command, label=_("Course staff"), command_id=session.new_command_id())
-            except (CannotDecryptError, CommandRejectedError) as error:  # A colleague may have been faster.
-                log.info("did not rotate a course key: %s", type(error).__name__)
+    async with session.feature_state(_RotationLock):
+        for course in await _list_held_courses(session):
+            if (course.is_exposed or course.is_provisional) and await _can_rotate(session):
+                try:
+                    command = await _build_rotation(session, course.course)
+                    await session.send(command, label=_("Course staff"), command_id=session.new_command_id())
+                except (CannotDecryptError, CommandRejectedError) as error:
+                    # A colleague may have been faster.
+                    log.info("did not rotate a course key: %s", type(error).__name__)
 
 
 async def list_colleague_approvals(session: Session) -> list[ColleagueApproval]:

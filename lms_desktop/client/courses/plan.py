@@ -177,6 +177,19 @@ class Plan:
         ids = {item.plan_id for item in items}
         return [item for item in self.items if item.plan_id in ids or item.section in ids]
 
+    def current_section(self, now: int) -> int:
+        """Return the plan ID of the section that the class has reached at `now` (Unix ms), or `NO_SECTION`.
+
+        Sections have no dates. This is the section whose published work is due next or, if all of the work
+        is past, was due last. A student's extension does not change it.
+        """
+        work = [item for item in self.items if item.is_coursework and item.record and not item.archived]
+        dated = [item for item in work if item.summary.due != NO_DUE_DATE and item.section != NO_SECTION]
+        if not dated:
+            return NO_SECTION
+        dated.sort(key=lambda item: item.summary.due)
+        return next((item for item in dated if item.summary.due >= now), dated[-1]).section
+
     def next_item(self, now: int) -> PlanItem | None:
         """Return the first item that the student has yet to do and still can at `now` (Unix ms)."""
         todo = (item for item in self.items if item.counts_for_progress and not item.is_done)

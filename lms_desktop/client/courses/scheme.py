@@ -4,11 +4,13 @@ import asyncio
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.assessment.scheme_merging import MissingCategoryError, merge_schemes
+from lms_desktop.client.courses.years import holidays_of, load_course_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.gradebook.gradebook import CourseScheme, get_late_default
 
 
@@ -21,11 +23,23 @@ async def load_default_scheme(session: Session, course: int) -> GradingScheme:
     """Return the scheme that a course has until one is saved.
 
     Its late policy follows the school's clock and excuses granted time, unless the course is older than these
-    settings.
+    settings. A course that was created in a school year also averages its terms and skips school holidays.
     """
     rows = await session.query(get_late_default, course)
-    late = LatePolicy(zone=rows[0].zone, excuses_granted_time=True) if rows else LatePolicy()
-    return GradingScheme(late=late)
+    if not rows:
+        return GradingScheme()
+    follows_calendar = rows[0].follows_calendar
+    late = LatePolicy(zone=rows[0].zone, excuses_granted_time=True, skips_school_holidays=follows_calendar)
+    return GradingScheme(late=late, weighted_by_term=follows_calendar, equal_terms=follows_calendar)
+
+
+async def load_late_policy(session: Session, course: int) -> LatePolicy:
+    """Return the policy by which a course's late days are counted, including the school's holidays."""
+    late = (await load_scheme(session, course)).late
+    if not late.skips_school_holidays:
+        return late
+    (row,) = await session.query(get_course, course, session.person.number)
+    return late.including(holidays_of(await load_course_years(session, row)))
 
 
 async def store_scheme(session: Session, course: int, scheme: GradingScheme, replaces: int | None) -> None:

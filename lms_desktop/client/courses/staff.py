@@ -9,12 +9,14 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (
+    Course,
     CourseSetGroup,
     CourseSetStaff,
     GroupKeyGeneration,
@@ -28,6 +30,7 @@ from lms_desktop.school.courses.key_holders import CourseRotateKey, StaffAccessR
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys, list_people
+from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.primitives import EncryptionKey
@@ -116,7 +119,7 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
         raise InvalidInputError(
             _("A course needs at least one instructor."), hint=_("Choose at least one person.")
         )
-    recipients = await _load_recipients(session, people)
+    recipients = await load_recipients(session, people)
     if not recipients:
         raise InvalidInputError(
             _("Everyone you chose is waiting to sign in after a reset."),
@@ -126,7 +129,7 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
     generation = create_key_generation(
         session.cluster_id, course, number + 1, recipients, recovery, previous, author=session.keys.signing
     )
-    generation = _with_members(generation, people)
+    generation = with_members(generation, people)
     access = await session.query(list_staff_access, course)
     groups = [
         GroupKeyGeneration(group.group, await _rotate_group_key(session, group, access, generation, previous))
@@ -135,12 +138,41 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
     return await session.send(CourseSetStaff(course, generation, tuple(groups)), label=_("Course staff"))
 
 
-def _with_members(generation: KeyGeneration, people: Sequence[int]) -> KeyGeneration:
+async def provision_course(
+    session: Session,
+    content: Course,
+    staff: Sequence[int],
+    *,
+    year: int,
+    source: int | None = None,
+    cohorts: tuple[int, ...] = (),
+    class_teachers: tuple[int, ...] = (),
+) -> int:
+    """Create a course for `staff` (see `CourseProvision`), wait for the commit and return the course's ID.
+
+    Raises like `load_recipients` and `commit`.
+    """
+    recipients = await load_recipients(session, staff)
+    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
+
+    def build(command_id: CommandRef) -> CourseProvision:
+        generation = create_key_generation(
+            session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
+        )
+        return CourseProvision(
+            content, with_members(generation, staff), year, source, cohorts, class_teachers
+        )
+
+    label = _("New course “{title}”").format(title=content.title)
+    return await commit(session, await session.send(build, label=label))
+
+
+def with_members(generation: KeyGeneration, people: Sequence[int]) -> KeyGeneration:
     """Keep those of `people` on the staff for whom the generation is not wrapped."""
     return replace(generation, keyless=tuple(sorted(set(people) - set(generation.members))))
 
 
-async def _load_recipients(session: Session, people: Sequence[int]) -> dict[int, Recipient]:
+async def load_recipients(session: Session, people: Sequence[int]) -> dict[int, Recipient]:
     """Return public encryption keys by person ID, leaving out those that are revoked.
 
     Raises:
@@ -183,7 +215,7 @@ async def save_group(
         InvalidInputError: An assistant has never signed in.
         CommandRejectedError: The command was rejected.
     """
-    recipients = await _load_recipients(session, assistants)
+    recipients = await load_recipients(session, assistants)
     parent_key = await session.decryptor.staff_recipient(course)
     previous = None
     if group is not None:
@@ -195,7 +227,7 @@ async def save_group(
             session.cluster_id, owner, number, recipients, parent_key, previous, author=session.keys.signing
         )
         group_id = None if group is None else group.group
-        return CourseSetGroup(course, group_id, title, tuple(students), _with_members(generation, assistants))
+        return CourseSetGroup(course, group_id, title, tuple(students), with_members(generation, assistants))
 
     return await session.send(build_command, label=_("Group “{title}”").format(title=title))
 
@@ -233,4 +265,4 @@ async def _rotate_group_key(
         group_key.unwrap(newest.wrapped_for_parent, previous),
         author=session.keys.signing,
     )
-    return _with_members(generation, members)
+    return with_members(generation, members)

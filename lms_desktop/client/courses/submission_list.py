@@ -55,6 +55,10 @@ class SubmissionList:
     """Extra quiz time by (assignment, student). Empty unless the course's late policy excuses that time."""
 
     def state(self, row: SubmissionStatusRow) -> WorkState:
+        """Return where a student's work stands, including how far its grading has got."""
+        return row.status_at(self.now_ms).state
+
+    def exported_state(self, row: SubmissionStatusRow) -> WorkState:
         """Return how a student's work arrived. For a test on paper, return how far its grading has got."""
         status = row.status_at(self.now_ms)
         return status.state if row.kind.has_scripts else status.delivery
@@ -73,7 +77,7 @@ async def load_submission_list(session: Session, *, assignment: int) -> Submissi
         entry.content for target, entry in all_overrides.effective.items() if target[0] == assignment
     ]
     statuses = await session.query(list_assignment_statuses, *query_args, all_overrides.accommodations)
-    statuses = await open_grades(session, statuses, unsubmitted_only=True)
+    statuses = await open_grades(session, statuses)
     excused = {}
     if row.quiz is not None and (await load_scheme(session, row.course)).late.excuses_granted_time:
         students = [status.student for status in statuses]
@@ -100,7 +104,7 @@ async def reload_statuses(
         accommodations,
         tuple(students),
     )
-    rows = await open_grades(session, rows, unsubmitted_only=True)
+    rows = await open_grades(session, rows)
     changed = {row.student: row for row in await excuse_granted_time(session, rows)}
     statuses = tuple(changed.get(row.student, row) for row in submission_list.statuses)
     return replace(submission_list, statuses=statuses, now_ms=await session.now_ms())
@@ -142,7 +146,7 @@ async def export_submission_list(
             (
                 status.name,
                 status.username,
-                _export_state(submission_list.state(status)),
+                _export_state(submission_list.exported_state(status)),
                 format_iso_time(status.due, zone),
                 format_iso_time(status.submitted, zone),
                 format_iso_time(status.extended, zone),

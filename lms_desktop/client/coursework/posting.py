@@ -18,13 +18,14 @@ from lms_desktop.assessment.quiz import QuizPlan, plan_slots
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.courses.calendar_shift import CalendarShift
 from lms_desktop.client.courses.copier import Copier, ItemCopy, UnfinishedCopy
 from lms_desktop.client.courses.dates import shift_dates, wall_clock_offset
 from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
-from lms_desktop.client.courses.terms import load_terms, shift_term
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.links import describe_broken_links, link_copies
@@ -349,7 +350,7 @@ async def _copy_rule(session: Session, source: Coursework, copy: Coursework, off
 
 async def _find_posted_term(session: Session, course: int, chosen: int, offset: timedelta) -> int | None:
     """Return the term that `chosen` becomes after `offset`, or None if the course lacks that term."""
-    term = shift_term(await load_terms(session), chosen, offset.days)
+    term = CalendarShift(offset.days, await load_terms(session)).shift_term(chosen)
     book = (await GradebookLoader.open(session, course)).book
     return term if term in book.term_members else None
 

@@ -26,7 +26,7 @@ from lms_desktop.documents.paper.printing import (
     print_quiz,
 )
 from lms_desktop.i18n import _
-from lms_desktop.locales import NO_LOCALE, Locale
+from lms_desktop.locales import NO_LOCALE, Locale, printout_language
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.people.people import list_people
@@ -54,6 +54,7 @@ class PrintSource:
     questions: QuestionSet | None = None
     withdrawn: tuple[int, ...] = ()
     locale: Locale = NO_LOCALE
+    school_locale: Locale = NO_LOCALE
 
     @property
     def fingerprint(self) -> bytes:
@@ -125,11 +126,10 @@ async def load_print_source(session: Session, assignment: int) -> PrintSource:
     )
     if row.quiz is None:
         course = await get_course(session, row.course)
-        return PrintSource(row, students, runs, locale=course.locale)
+        return PrintSource(row, students, runs, locale=course.locale, school_locale=session.school_locale)
     quiz = await load_quiz(session, assignment)
-    return PrintSource(
-        row, students, runs, await load_staff_questions(session, quiz), quiz.withdrawn, quiz.locale
-    )
+    questions = await load_staff_questions(session, quiz)
+    return PrintSource(row, students, runs, questions, quiz.withdrawn, quiz.locale, session.school_locale)
 
 
 async def prepare_run(
@@ -148,7 +148,13 @@ async def prepare_run(
     questions = source.questions
     if questions is None:
         printed = await print_pdf(
-            title, options, [CopyToPrint(name) for name in names], choices.pdf, progress, locale=source.locale
+            title,
+            options,
+            [CopyToPrint(name) for name in names],
+            choices.pdf,
+            progress,
+            locale=source.locale,
+            school_locale=source.school_locale,
         )
         return PreparedRun(source, students, options, printed)
 
@@ -158,14 +164,23 @@ async def prepare_run(
         # Every run must fit the question papers of the earlier ones, and staff can switch shuffling.
         key = replace(key, settings=replace(key.settings, shuffle_questions=False))
         seeds = [questions.seed(SPARE, 0)] * len(students)
-        title = _("Version {version} · {title}").format(version=_version(key, seeds[0]), title=title)
     else:
         seeds = [questions.seed(status.student, 1) for status in named]
         seeds += [questions.seed(SPARE, number) for number in range(1, choices.spares + 1)]
     copies = [CopyToPrint(name, seed) for name, seed in zip(names, seeds, strict=True)]
-    key = _mark_withdrawn(key, source.withdrawn)
+    with printout_language(source.locale, source.school_locale):
+        if options.answer_sheet:
+            title = _("Version {version} · {title}").format(version=_version(key, seeds[0]), title=title)
+        key = _mark_withdrawn(key, source.withdrawn)
     printed = await print_quiz(
-        title, options, copies, key, progress, instructions=source.row.content.text, locale=source.locale
+        title,
+        options,
+        copies,
+        key,
+        progress,
+        instructions=source.row.content.text,
+        locale=source.locale,
+        school_locale=source.school_locale,
     )
     return PreparedRun(source, students, options, printed)
 

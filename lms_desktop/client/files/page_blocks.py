@@ -1,6 +1,7 @@
 """Builds the blocks of Qt rich text that printouts consist of, and has them typeset in a subprocess.
 
-A page runs in the direction of the interface language, which its labels are in. Text is escaped.
+A page runs in the direction of the language of its labels, so build and typeset its blocks inside
+`locales.printout_language`. Text is escaped.
 """
 
 from collections.abc import Sequence
@@ -9,7 +10,7 @@ from html import escape
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.documents.preview.embeds import render_block_pages
 from lms_desktop.documents.preview.messages import BlockPages, BlockPagesRequest
-from lms_desktop.i18n import _, is_right_to_left
+from lms_desktop.i18n import _, is_right_to_left, override_language
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.bidi import is_paragraph_rtl, isolate
 
@@ -59,13 +60,19 @@ def row(*cells: str) -> str:
 
 
 async def typeset(
-    title: str, sections: Sequence[Sequence[str]], *, footer: str = "", is_secret: bool = False
+    title: str,
+    sections: Sequence[Sequence[str]],
+    *,
+    footer: str = "",
+    is_secret: bool = False,
+    table_headings: dict[str, str] | None = None,
 ) -> BlockPages:
     """Return a PDF. A page with a character that has no font says so in its footer.
 
     Args:
         sections: Each starts a new page. Its blocks are split only if they are taller than a page.
         is_secret: See `render_block_pages`.
+        table_headings: See `BlockPagesRequest`.
 
     Raises:
         FileWriteError: The subprocess failed.
@@ -77,8 +84,10 @@ async def typeset(
         missing_font_footer=isolate(note, in_rtl=is_right_to_left()),
         sections=[list(filter(None, blocks)) for blocks in sections],
         is_right_to_left=is_right_to_left(),
+        table_headings=table_headings or {},
     )
     try:
         return await render_block_pages(request, is_secret=is_secret)
     except ResourceLimitError as error:
-        raise FileWriteError(_("The PDF could not be made."), hint=_("Try again.")) from error
+        with override_language(None):
+            raise FileWriteError(_("The PDF could not be made."), hint=_("Try again.")) from error

@@ -13,6 +13,7 @@ from pathlib import Path
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.page_blocks import cell, line, prose, row, typeset, verbatim
 from lms_desktop.i18n import N_, _
+from lms_desktop.locales import NO_LOCALE, Locale, printout_language
 from lms_desktop.school.people.people import Role
 from lms_desktop.system import filesystem
 from lms_desktop.text.folding import is_word_character
@@ -33,7 +34,7 @@ _ROLES = {
 class PrintableInvitation:
     """An invitation for one person. The code is not stored, so a lost one must be reissued.
 
-    If `is_kept` is set, the code stays the person's passphrase.
+    If `is_kept` is set, the code stays the person's passphrase. `locale` is the school's.
     """
 
     name: str
@@ -43,6 +44,7 @@ class PrintableInvitation:
     school: str
     classes: tuple[str, ...] = ()
     is_kept: bool = False
+    locale: Locale = NO_LOCALE
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +57,7 @@ class RecoveryKitText:
     username: str
     created: str
     code: str
+    locale: Locale = NO_LOCALE
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +91,9 @@ class Transcript:
 
 async def render_invitations(invitations: Sequence[PrintableInvitation], *, per_page: int = 1) -> bytes:
     """Return a PDF with `per_page` (1 to 3) invitations on each page. Each class starts a new page."""
-    pages = await asyncio.to_thread(_invitation_pages, invitations, per_page)
-    return (await typeset(_("Invitations"), pages, is_secret=True)).pdf
+    with printout_language(invitations[0].locale if invitations else NO_LOCALE):
+        pages = await asyncio.to_thread(_invitation_pages, invitations, per_page)
+        return (await typeset(_("Invitations"), pages, is_secret=True)).pdf
 
 
 async def find_unprintable(texts: Sequence[str]) -> list[str]:
@@ -145,8 +149,13 @@ def _invitation(invitation: PrintableInvitation) -> str:
 
 
 async def render_recovery_kit(text: RecoveryKitText) -> bytes:
-    """Return the recovery kit as a one-page PDF."""
-    blocks = [
+    """Return the recovery kit as a one-page PDF, in the school's language."""
+    with printout_language(text.locale):
+        return (await typeset(_("Recovery kit"), [_recovery_kit_blocks(text)], is_secret=True)).pdf
+
+
+def _recovery_kit_blocks(text: RecoveryKitText) -> list[str]:
+    return [
         _small("LMS Desktop"),
         _title(_("Recovery kit for {school}").format(school=text.school)),
         line(
@@ -177,7 +186,6 @@ async def render_recovery_kit(text: RecoveryKitText) -> bytes:
             )
         ),
     ]
-    return (await typeset(_("Recovery kit"), [blocks], is_secret=True)).pdf
 
 
 def extract_receipt(data: bytes) -> bytes | None:

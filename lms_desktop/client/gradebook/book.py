@@ -6,9 +6,16 @@ from datetime import date
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
-from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, NO_TERM, GradeItemRule, GradingScheme
+from lms_desktop.assessment.grading_scheme import (
+    HUNDRED_PERCENT,
+    NO_TERM,
+    GradeItemRule,
+    GradingScheme,
+    Holiday,
+    LatePolicy,
+)
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
-from lms_desktop.assessment.term_totals import TermTotal, weigh_terms
+from lms_desktop.assessment.term_totals import IssuedTotal, TermTotal, weigh_terms
 from lms_desktop.assessment.totals import CourseTotal, GradeEntry, compute_total
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school import deadlines
@@ -166,6 +173,8 @@ class GradebookLine(NamedTuple):
         read: The number of materials read.
         unreadable: A grade that would count cannot be decrypted, so `total` must not be shown.
         terms: The totals in the gradebook's terms, once the line is fully loaded.
+        issued_totals: The issued grades that replace term totals.
+        issued: The one that replaces `total`, in a gradebook that is narrowed to its term.
     """
 
     student: int
@@ -178,10 +187,14 @@ class GradebookLine(NamedTuple):
     unreadable: bool = False
     former: bool = False
     terms: tuple[TermTotal, ...] = ()
+    issued_totals: tuple[IssuedTotal, ...] = ()
+    issued: IssuedTotal | None = None
 
     @property
     def percent(self) -> int | None:
-        """The final override if there is one, otherwise the calculated total."""
+        """The issued total or else the override, if there is one. Otherwise the calculated total."""
+        if self.issued is not None:
+            return self.issued.percent
         if self.override is not None:
             return self.override
         return None if self.total is None or self.unreadable else self.total.percent
@@ -197,6 +210,7 @@ class Gradebook:
         include_drafts: Totals count unreleased grades.
         terms: The terms that apply to the course, in date order.
         period: Set by `narrow_to_term`. Then `terms` is empty, and the last column is that term's override.
+        holidays: Those of the course's school years.
     """
 
     course: CourseRow
@@ -207,6 +221,7 @@ class Gradebook:
     include_drafts: bool = False
     terms: tuple[SchoolTerm, ...] = ()
     period: SchoolTerm | None = None
+    holidays: tuple[Holiday, ...] = ()
 
     @property
     def title(self) -> str:
@@ -225,7 +240,14 @@ class Gradebook:
     @property
     def is_weighted_by_term(self) -> bool:
         """Whether the lines' totals are weighted means of their term totals."""
+        if self.scheme.has_equal_terms and not self.terms:
+            return False  # The school has deleted its terms.
         return self.scheme.weighted_by_term and self.period is None
+
+    @cached_property
+    def late_policy(self) -> LatePolicy:
+        """The policy by which late days are counted, including the school's holidays."""
+        return self.scheme.late.including(self.holidays)
 
     @cached_property
     def term_members(self) -> dict[int, tuple[int, ...]]:
@@ -257,13 +279,18 @@ class Gradebook:
         return not course.archived and (course.is_staff if item.is_override else course.teaches)
 
 
+def grade_label(scheme: GradingScheme, result: GradebookLine | TermTotal) -> str:
+    """Return a total's grade on the course's scale. An issued total keeps the one that it was issued with."""
+    return result.issued.label if result.issued else scheme.scale_label(result.percent)
+
+
 def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookLine:
     """Derive a line's points, lateness, statuses and, if it has all its cells, total at `now` (Unix ms).
 
     The gradebook, previews and histories all use this, so they agree.
     """
     cells = tuple(
-        _calculate_cell(book.scheme, item, cell, now, is_inactive=line.former or book.course.archived)
+        _calculate_cell(book.late_policy, item, cell, now, is_inactive=line.former or book.course.archived)
         for item, cell in zip(book.columns, line.cells, strict=False)
     )
     line = line._replace(cells=cells)
@@ -288,27 +315,31 @@ def total_line(book: Gradebook, line: GradebookLine) -> GradebookLine:
         )
         for item, cell, mark in zip(book.items, cells, marks, strict=False)
     ]
-    terms = _total_terms(book, entries, marks)
+    terms = _total_terms(book, entries, marks, line.issued_totals)
     if book.is_weighted_by_term:
         total = weigh_terms(book.scheme, entries, terms)
-        counted = marks
+        unreadable = _has_unreadable(marks) or any(term.unreadable for term in terms)
     else:
         total = compute_total(book.scheme, entries)
-        counted = [*marks[: len(entries)], marks[-1]]
-    return line._replace(
-        total=total, override=marks[-1].points, unreadable=_has_unreadable(counted), terms=terms
-    )
+        unreadable = _has_unreadable([*marks[: len(entries)], marks[-1]])
+    return line._replace(total=total, override=marks[-1].points, unreadable=unreadable, terms=terms)
 
 
 def _total_terms(
-    book: Gradebook, entries: Sequence[GradeEntry], marks: Sequence[GradeMark]
+    book: Gradebook,
+    entries: Sequence[GradeEntry],
+    marks: Sequence[GradeMark],
+    issued_totals: Sequence[IssuedTotal],
 ) -> tuple[TermTotal, ...]:
     totals = []
     for term, override in zip(book.terms, marks[len(entries) : -1], strict=True):
         members = book.term_members[term.id]
         total = compute_total(book.scheme, [entries[number] for number in members])
         unreadable = _has_unreadable([*(marks[number] for number in members), override])
-        totals.append(TermTotal(term.id, members, total, override.points, unreadable))
+        issued = next((own for own in issued_totals if own.term == term.id), None)
+        if issued is not None:
+            unreadable = issued.unreadable
+        totals.append(TermTotal(term.id, members, total, override.points, unreadable, issued))
     return tuple(totals)
 
 
@@ -317,19 +348,17 @@ def _has_unreadable(marks: Sequence[GradeMark]) -> bool:
 
 
 def _calculate_cell(
-    scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int, *, is_inactive: bool
+    late: LatePolicy, item: GradeItem, cell: GradebookCell, now: int, *, is_inactive: bool
 ) -> GradebookCell:
     row = item.assignment
     if row is None:
-        return _calculate_manual_cell(scheme, item, cell)
+        return _calculate_manual_cell(late, item, cell)
     content = row.content
     kind = content.kind
     due, dates = _own_dates(
         content.opens, content.due, content.closes, row.closed, cell.extended, cell.absences, now
     )
-    released, latest = _calculate_marks(
-        scheme, item, cell, due if kind.expects_work else deadlines.NO_DUE_DATE
-    )
+    released, latest = _calculate_marks(late, item, cell, due if kind.expects_work else deadlines.NO_DUE_DATE)
     facts = WorkFacts(
         dates=dates,
         expects_work=kind.expects_work,
@@ -353,8 +382,8 @@ def _calculate_cell(
     return cell._replace(latest=latest, released=released, status=work_status(facts))
 
 
-def _calculate_manual_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell) -> GradebookCell:
-    released, latest = _calculate_marks(scheme, item, cell, deadlines.NO_DUE_DATE)
+def _calculate_manual_cell(late: LatePolicy, item: GradeItem, cell: GradebookCell) -> GradebookCell:
+    released, latest = _calculate_marks(late, item, cell, deadlines.NO_DUE_DATE)
     if cell.is_draft:
         # In a manual column, an exemption and the removal of a grade are also drafts until they are released.
         is_change = latest != released
@@ -382,15 +411,15 @@ def _own_dates(
 
 
 def _calculate_marks(
-    scheme: GradingScheme, item: GradeItem, cell: GradebookCell, due: int
+    late: LatePolicy, item: GradeItem, cell: GradebookCell, due: int
 ) -> tuple[GradeMark, GradeMark]:
     """Return a cell's released and latest grade, with their points and days late."""
 
     def calculate(mark: GradeMark) -> GradeMark:
         if mark.score is None:
             return GradeMark(exempt=mark.exempt, unreadable=mark.unreadable, unscored=mark.unscored)
-        points, days = mark.score.counted(item.scale, item.points, due, scheme.late, cell.granted)
-        is_unknown = mark.score.has_unknown_deduction(due, scheme.late, cell.granted)
+        points, days = mark.score.counted(item.scale, item.points, due, late, cell.granted)
+        is_unknown = mark.score.has_unknown_deduction(due, late, cell.granted)
         return GradeMark(points, mark.exempt, days, is_unknown, mark.score)
 
     released = calculate(cell.released)

@@ -34,10 +34,12 @@ from lms_desktop.school.gradebook.gradebook import (
     ManualGrade,
     list_archivals,
     list_manual_grades,
+    list_submission_times,
 )
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
 from lms_desktop.school.revisions import RevisionRow
+from lms_desktop.school.submissions.partners import list_partners
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 
@@ -51,9 +53,11 @@ _SCHEME_REASONS: Final = {
     "late.excuses_granted_time": N_("Rule for extra time changed"),
     "late.skipped_weekdays": N_("Days without a late deduction changed"),
     "late.holidays": N_("Days without a late deduction changed"),
+    "late.skips_school_holidays": N_("Days without a late deduction changed"),
     "missing_as_zero": N_("Rule for missing work changed"),
     "scale": N_("Grading scale changed"),
     "weighted_by_term": N_("Weights of the terms changed"),
+    "equal_terms": N_("Weights of the terms changed"),
     "term_weights": N_("Weights of the terms changed"),
 }
 _RULE_REASONS: Final = {
@@ -100,6 +104,10 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     events += await _column_events(session, course) + await _manual_grade_events(
         session, course, student, transferred
     )
+    events += [
+        _Event(issued.since, _("Issued term grade"), [changes.remove_issued_total(issued.term)])
+        for issued in book.lines[0].issued_totals
+    ]
     overrides = await load_overrides(session)
     archivals = await session.query(list_archivals, course)
     for row in (item.assignment for item in book.items if item.assignment):
@@ -229,12 +237,22 @@ async def _load_work(
     if not row.content.kind.has_posts:
         submissions = await session.query(list_assignment_submissions, number, (), (student,))
         times = {version.submission: version.penalty_time for version in submissions}
-        return list(_submission_events(submissions)), times
+        return [*_submission_events(submissions), *await _partner_events(session, row, student)], times
     for status in await session.query(get_student_status, number, student):
         if status.submission and status.submitted:
             undo = changes.set_submitted(number, [student], False)
             return [_Event(status.submitted, _("Posted"), [undo])], {status.submission: status.submitted}
     return [], {}
+
+
+async def _partner_events(session: Session, row: AssignmentRow, student: int) -> list[_Event]:
+    pairs = await session.query(list_partners, row.assignment, student) if row.takes_partners else []
+    undo = changes.set_submitted(row.assignment, [student], False)
+    return [
+        _Event(pair.accepted_at, _("Confirmed as a partner"), [undo])
+        for pair in pairs
+        if pair.partner == student and pair.is_confirmed and pair.accepted_at
+    ]
 
 
 def _submission_events(submissions: Sequence[SubmissionRow]) -> Iterator[_Event]:
@@ -263,6 +281,10 @@ async def _grade_events(
     transferred: set[int],
 ) -> list[_Event]:
     rows = (await session.query(list_released_grade_history, assignment, student))[::-1]
+    shared = tuple({row.submission for row in rows if row.submission} - times.keys())
+    if shared:  # A partner's grade is for a classmate's submission.
+        shared_times = await session.query(list_submission_times, shared)
+        times = {**times, **{row.submission: row.submitted for row in shared_times}}
     if student == session.person.number:
         grades = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, GradeContent)
     else:

@@ -189,6 +189,15 @@ def _edit_cells(
     )
 
 
+def remove_issued_total(term_id: int) -> Edit:
+    """Return an edit after which a term's totals are calculated, as they were before they were issued."""
+
+    def edit_line(line: GradebookLine) -> GradebookLine:
+        return line._replace(issued_totals=tuple(own for own in line.issued_totals if own.term != term_id))
+
+    return lambda book: replace(book, lines=tuple(map(edit_line, book.lines)))
+
+
 def set_scheme(scheme: GradingScheme) -> Edit:
     """Return a preview edit that replaces the grading scheme."""
 

@@ -75,17 +75,25 @@ def mark_text(mark: GradeMark) -> str:
     return "" if mark.points is None else format_points(mark.points)
 
 
+def _explain_refusal(book: Gradebook, item: GradeItem, text: str) -> str:
+    if not book.can_edit(item):
+        return _("You cannot change this column.")
+    if item.is_term_override and text:
+        return _("Override a term grade under Term grades. Here you can only clear an earlier override.")
+    return ""
+
+
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
     """Parse the text of a cell: points, Complete, Incomplete, EX (exempt) or a blank.
 
-    A column that overrides a total takes a percentage or a grade on the course's scale. Invalid text is
+    The final override takes a percentage or a grade on the course's scale. Invalid text is
     reported in `CellEdit.error`.
     """
     item = book.columns[column]
     text = plain_digits(text).strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
-    if not book.can_edit(item):
-        return edit._replace(error=_("You cannot change this column."))
+    if refusal := _explain_refusal(book, item, text):
+        return edit._replace(error=refusal)
     if item.is_override:
         for step in book.scheme.scale:
             if fold_scale_label(step.label) == fold_scale_label(text):

@@ -4,8 +4,9 @@ from datetime import date
 from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme, Holiday, LatePolicy
+from lms_desktop.assessment.term_totals import TermTotal
 from lms_desktop.assessment.totals import Contribution, Treatment
-from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, grade_label
 from lms_desktop.client.gradebook.terms import describe_period, term_name
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.submissions.status_labels import state_badge
@@ -62,6 +63,14 @@ def format_total(scheme: GradingScheme, percent: int | None) -> str:
     return f"{format_percent(percent)} ({label})" if label else format_percent(percent)
 
 
+def format_result(scheme: GradingScheme, result: GradebookLine | TermTotal) -> str:
+    """Format a total like `format_total`. An issued total keeps its own grade, which may be only a word."""
+    label = grade_label(scheme, result)
+    if result.percent is None or not label:
+        return label or format_percent(result.percent)
+    return f"{format_percent(result.percent)} ({label})"
+
+
 def format_term_totals(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]:
     """Return (name, total) for each term of a fully loaded line."""
     return [
@@ -69,7 +78,7 @@ def format_term_totals(book: Gradebook, line: GradebookLine) -> list[tuple[str, 
             term_name(book.terms, term),
             _("Cannot be opened")
             if own.unreadable and own.percent is None
-            else format_total(book.scheme, own.percent),
+            else format_result(book.scheme, own),
         )
         for term, own in zip(book.terms, line.terms, strict=True)
     ]
@@ -80,7 +89,7 @@ def summarize_term_totals(book: Gradebook, line: GradebookLine) -> str:
     return " · ".join(
         _("{term}: {total}").format(term=name, total=total)
         for (name, total), own in zip(format_term_totals(book, line), line.terms, strict=True)
-        if own.percent is not None or own.unreadable
+        if own.percent is not None or own.unreadable or grade_label(book.scheme, own)
     )
 
 
@@ -160,18 +169,23 @@ def explain_total(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]
             _("Term grade set by the instructor") if book.period else _("Final grade set by the instructor")
         )
         steps.append((name, format_total(scheme, line.override)))
+    if line.issued is not None:
+        steps.append((_("Issued term grade"), format_result(scheme, line)))
     return steps if book.is_weighted_by_term else steps + format_term_totals(book, line)
 
 
 def _explain_terms(book: Gradebook, line: GradebookLine) -> tuple[list[tuple[str, str]], str]:
     """Return a step per term, and the formula of their weighted mean."""
+    if book.scheme.has_equal_terms:
+        totals = [format_percent(own.percent) for own in line.terms if own.percent is not None]
+        return format_term_totals(book, line), f"({' + '.join(totals)}) / {len(totals)}"
     steps = []
     products = []
     whole = 0
     for (name, text), own in zip(format_term_totals(book, line), line.terms, strict=True):
         weight = book.scheme.term_weight(own.term) or 0
         title = _("{term} (weight {weight})").format(term=name, weight=format_percent(weight))
-        steps.append((title, _("Not counted yet") if own.percent is None else text))
+        steps.append((title, _("Not counted yet") if own.percent is None and not own.issued else text))
         if weight and own.percent is not None:
             products.append(f"{format_percent(own.percent)} × {format_points(weight)}")
             whole += weight
@@ -202,7 +216,9 @@ def _explain_categories(book: Gradebook, line: GradebookLine) -> tuple[list[tupl
 def explain_scheme(scheme: GradingScheme) -> str:
     """Describe a scheme's rules in a paragraph."""
     sentences = [_("Only released grades count.")]
-    if scheme.weighted_by_term:
+    if scheme.weighted_by_term and scheme.has_equal_terms:
+        sentences.append(_("Each term is totalled separately, and the year is their mean."))
+    elif scheme.weighted_by_term:
         sentences.append(_("Each term is totalled separately, and the year is their weighted mean."))
     if scheme.weighted:
         sentences.append(_("The weights of the categories that have grades are scaled to 100%."))
@@ -233,6 +249,8 @@ def _explain_late_policy(late: LatePolicy) -> str:
         sentences.append(_("Days follow the clock in {zone}.").format(zone=late.zone))
     if skipped := [*(_(WEEKDAYS[day]) for day in late.skipped_weekdays), *map(format_holiday, late.holidays)]:
         sentences.append(_("These days do not count: {days}.").format(days=", ".join(skipped)))
+    if late.skips_school_holidays:
+        sentences.append(_("School holidays do not count."))
     if late.excuses_granted_time:
         sentences.append(_("Extra time in quizzes is never late."))
     return " ".join(sentences)

@@ -20,7 +20,7 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import encode_csv
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeMark
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeMark, grade_label
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros, require_no_false_zeros
 from lms_desktop.client.gradebook.terms import describe_period, term_name
@@ -125,7 +125,7 @@ def _result(book: Gradebook, total: GradebookLine | TermTotal) -> SheetRow:
     """Return the percentage and the grade on the scale."""
     if total.unreadable and total.percent is None:
         return [UNREADABLE_MARKER, UNREADABLE_MARKER if book.scheme.scale else ""]
-    return [_number(total.percent), book.scheme.scale_label(total.percent)]
+    return [_number(total.percent), grade_label(book.scheme, total)]
 
 
 def _counted_points(line: GradebookLine, exempt: str) -> SheetRow:

@@ -17,6 +17,7 @@ from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.courses.years import holidays_of, load_course_years, terms_of
 from lms_desktop.client.encryption import C, GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
 from lms_desktop.client.formatting import now_ms
@@ -29,6 +30,7 @@ from lms_desktop.client.gradebook.book import (
     GradeMark,
     calculate_line,
 )
+from lms_desktop.client.gradebook.issued_totals import load_issued_totals
 from lms_desktop.client.gradebook.terms import select_course_terms, term_name
 from lms_desktop.client.grading.grading_list import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
@@ -155,10 +157,11 @@ class GradebookLoader:
             load_accommodations(session),
             load_terms(session),
         )
-        assignments, manual, grading_list = await asyncio.gather(
+        assignments, manual, grading_list, years = await asyncio.gather(
             session.query(list_assignments, course),
             load_records(session, ManualColumn, course=course),
             session.query(list_gradebook_students, course, viewer, viewer if is_student else student, former),
+            load_course_years(session, course_row),
         )
         scheme = saved[0].content.scheme if saved else default_scheme
         columns = [
@@ -185,8 +188,11 @@ class GradebookLoader:
         columns = [
             item for item in columns if complete or item.is_visible or (ungraded and item.expects_work)
         ]
-        today = None if course_row.archived else to_local(now_ms(), session.zone).date()
-        terms = select_course_terms(school_terms, columns, scheme, today=today)
+        if years:
+            terms = tuple(term for year in years for term in terms_of(year, school_terms))
+        else:
+            today = None if course_row.archived else to_local(now_ms(), session.zone).date()
+            terms = select_course_terms(school_terms, columns, scheme, today=today)
         columns += _override_columns(terms)
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
@@ -199,6 +205,7 @@ class GradebookLoader:
             lines,
             include_drafts,
             terms,
+            holidays=holidays_of(years),
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         rubrics = (
@@ -234,6 +241,9 @@ class GradebookLoader:
             line._replace(cells=tuple(cells.get((line.student, item.id), _EMPTY_CELL) for item in items))
             for line in lines
         ]
+        if self.book.terms:
+            issued = await load_issued_totals(self._session, self.book.course.course, students)
+            loaded = [line._replace(issued_totals=tuple(issued.get(line.student, ()))) for line in loaded]
         loaded = [calculate_line(self.book, line, now) for line in loaded]
         if columns is not None:
             return [line._replace(total=None) for line in loaded]

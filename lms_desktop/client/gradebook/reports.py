@@ -14,12 +14,13 @@ from lms_desktop.client.gradebook.explanation import (
     explain_items,
     explain_scheme,
     explain_total,
-    format_total,
+    format_result,
 )
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros, require_no_false_zeros
 from lms_desktop.client.gradebook.terms import describe_period
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.locales import printout_language
 from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.trust.grade_reports import GradeReport
@@ -46,14 +47,20 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
             hint=_("Enter and release them again."),
         )
     require_no_false_zeros(book, [line])
+    now = await session.now_ms()
+    with printout_language(book.course.locale, session.school_locale):
+        return await _render_and_sign(session, book, line, now)
+
+
+async def _render_and_sign(session: Session, book: Gradebook, line: GradebookLine, now: int) -> bytes:
     period = describe_period(book)
     summary = (
         (_("School"), session.school),
         (_("Course"), book.title),
         (_("Student"), f"{line.name} ({line.username})"),
         *([(_("Period"), period)] if period else []),
-        (_("Total"), format_total(book.scheme, line.percent)),
-        (_("Issued"), format_time_with_zone(await session.now_ms(), session.zone)),
+        (_("Total"), format_result(book.scheme, line)),
+        (_("Issued"), format_time_with_zone(now, session.zone)),
         (_("Instructor"), session.person.name),
     )
     grades = [

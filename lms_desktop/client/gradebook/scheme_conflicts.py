@@ -28,6 +28,7 @@ _LABELS: Final = {
     "scale": N_("Grading scale"),
     "pass_mark": N_("Pass mark"),
     "weighted_by_term": N_("Weights of the terms"),
+    "equal_terms": N_("Weights of the terms"),
     "term_weights": N_("Weights of the terms"),
     "category": N_("Category of {title}"),
     "extra_credit": N_("Extra credit for {title}"),

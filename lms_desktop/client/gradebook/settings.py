@@ -143,7 +143,7 @@ def format_holidays(holidays: Sequence[Holiday]) -> str:
 
 
 def _check_skipped_days(late: LatePolicy) -> None:
-    if (late.skipped_weekdays or late.holidays) and not late.zone:
+    if (late.skipped_weekdays or late.holidays or late.skips_school_holidays) and not late.zone:
         raise InvalidInputError(_("To skip days, count late days by the school's clock."))
     hint = _("To deduct nothing, set the deduction per day to 0.")
     if len(set(late.skipped_weekdays)) == 7:

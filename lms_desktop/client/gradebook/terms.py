@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem, grade_label
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.gradebook.terms import SchoolTerm
 
@@ -28,6 +28,16 @@ class PeriodResult(NamedTuple):
     unreadable: bool = False
 
 
+def years_with_work(
+    terms: Sequence[SchoolTerm], items: Sequence[GradeItem], scheme: GradingScheme
+) -> set[str]:
+    """Return the names of the school years in which a course has an item or a term's weight."""
+    years = {term.year for item in items if item.is_visible and (term := item.find_term(terms))}
+    if scheme.weighted_by_term and not scheme.has_equal_terms:
+        years |= {term.year for term in terms if scheme.term_weight(term.id)}
+    return years
+
+
 def select_course_terms(
     terms: Sequence[SchoolTerm],
     items: Sequence[GradeItem],
@@ -35,7 +45,7 @@ def select_course_terms(
     *,
     today: date | None,
 ) -> tuple[SchoolTerm, ...]:
-    """Return the terms of each school year in which a course has an item or a term's weight.
+    """Return the terms of a course that belongs to no school year: those of its `years_with_work`.
 
     If there is no such year, the result is the first school year that has not ended by today or by the
     course's last due date, whichever is later.
@@ -47,14 +57,19 @@ def select_course_terms(
     if not terms:
         return ()
     visible = [item for item in items if item.is_visible]
-    years = {term.year for item in visible if (term := item.find_term(terms))}
-    if scheme.weighted_by_term:
-        years |= {term.year for term in terms if scheme.term_weight(term.id)}
+    years = years_with_work(terms, items, scheme)
     if not years and today is not None:
         latest = max([today, *filter(None, (item.due_day for item in visible))])
         remaining = [term for term in terms if term.last_day >= latest]
         years = {term.year for term in remaining[:1]}
     return tuple(term for term in terms if term.year in years)
+
+
+def current_term(terms: Sequence[SchoolTerm], today: date) -> SchoolTerm | None:
+    """Return the latest of `terms` (in date order) that has begun, or None outside their school year."""
+    if not terms or today > terms[-1].last_day:
+        return None
+    return next((term for term in reversed(terms) if term.first_day <= today), None)
 
 
 def term_name(terms: Sequence[SchoolTerm], term: SchoolTerm) -> str:
@@ -110,7 +125,12 @@ def narrow_to_term(book: Gradebook, term: int | None) -> Gradebook:
         own = line.terms[book.terms.index(period)]
         cells = tuple(line.cells[number] for number in numbers)
         return line._replace(
-            cells=cells, total=own.total, override=own.override, unreadable=own.unreadable, terms=()
+            cells=cells,
+            total=own.total,
+            override=own.override,
+            unreadable=own.unreadable,
+            terms=(),
+            issued=own.issued,
         )
 
     columns = tuple(book.columns[number] for number in numbers)
@@ -128,7 +148,7 @@ def period_results(book: Gradebook, term: int | None = None) -> dict[int, Period
     book = narrow_to_term(book, term)
     return {
         line.student: PeriodResult(
-            line.percent, book.scheme.scale_label(line.percent), _count_missing(book, line), line.unreadable
+            line.percent, grade_label(book.scheme, line), _count_missing(book, line), line.unreadable
         )
         for line in book.lines
     }

@@ -22,6 +22,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.school.grading.annotations import AnnotationBatch, AnnotationCopy, merge_batches
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from lms_desktop.wire import Record, encode
 
 MAX_BATCH_BYTES: Final = 40_000
@@ -122,15 +123,25 @@ class AnnotationStore:
             }
         if self._compacted(student):
             self._to_compact.add(student)
-        grades = await self._session.query(list_released_grade_history, self._assignment, student)
         on_files = [record for record in records if not record.content.script_page]
-        self._released |= {grade.submission for grade in grades}
+        self._released.update(await self._find_graded_versions(student))
         self._released |= {record.content.submission for record in on_files if record.row.is_released}
         await self._release([record for record in on_files if self.is_released(record.content.submission)])
         if script := await self._load_released_script(student):
             pages = page_positions(script.content)
             on_pages = [record for record in records if record.content.script_page in pages]
             await self._release(on_pages, requires=(script.row.item,))
+
+    async def _find_graded_versions(self, student: int) -> set[int]:
+        """Return the student's own submissions that have a released grade.
+
+        A partner's grade refers to a classmate's submission, whose annotations it must not release.
+        """
+        grades = await self._session.query(list_released_grade_history, self._assignment, student)
+        if not grades:
+            return set()
+        versions = await self._session.query(list_assignment_submissions, self._assignment, (), (student,))
+        return {version.submission for version in versions} & {grade.submission for grade in grades}
 
     async def _load_released_script(self, student: int) -> LoadedRecord[Script] | None:
         """Return a student's annotated script, if they can read its newest version."""

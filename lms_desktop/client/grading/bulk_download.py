@@ -146,7 +146,9 @@ async def download_submissions(
         _HEADINGS,
         await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone),
     )
-    missing = sum(student.current_version is None and student.expects_work for student in grading_list.rows)
+    missing = sum(
+        student.current_submission is None and student.expects_work for student in grading_list.rows
+    )
     names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
     return DownloadResult(target, written, skipped, modified, missing, failures)

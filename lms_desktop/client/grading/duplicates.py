@@ -64,6 +64,8 @@ class DuplicateIndex:
         return tuple(duplicates)
 
     def _files_of(self, student: GradingRow) -> tuple[FileEntry, ...]:
+        if student.is_shared:
+            return ()
         submission = student.current_submission or 0
         generated = self._generated.get(submission, ())
         return tuple(f for f in self._files.get(submission, ()) if f.name not in generated)

@@ -115,7 +115,10 @@ def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tu
         status,
         None if version is None else version.number,
         format_iso_time(
-            student.penalty_time(student.first_post) if version is None else version.timestamp, zone
+            student.penalty_time(student.first_post or student.submission)
+            if version is None
+            else version.timestamp,
+            zone,
         ),
         format_iso_time(student.due, zone),
         f"{_GRADE_ID_PREFIX}{student.grade}" if student.grade else "",

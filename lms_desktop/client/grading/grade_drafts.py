@@ -7,8 +7,8 @@ not conflict with each other: the last one wins.
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Collection
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 
 from msgspec.structs import replace
 
@@ -76,6 +76,14 @@ async def save_grade_content(
     session: Session, *, assignment: int, row: GradingRow, content: GradeContent
 ) -> WriteResult | None:
     """Save a complete `GradeContent` as a draft. See `save_grade_draft` for the result and the errors."""
+    sent = await _save_if_changed(session, assignment, row, content)
+    await copy_grades_to_partners(session, assignment, confirmed_partners([row]))
+    return sent
+
+
+async def _save_if_changed(
+    session: Session, assignment: int, row: GradingRow, content: GradeContent
+) -> WriteResult | None:
     async with lock_grade(session, assignment, row) as autosaved:
         replaces = await find_grade_to_replace(session, assignment, row)
         content = await merge_stored_scores(session, row, content)
@@ -139,7 +147,58 @@ async def update_grade_drafts(
                     session, assignment, row, content, sent, local_drafts.get(row.student)
                 )
     batch.raise_if_rejected()
+    await copy_grades_to_partners(session, assignment, confirmed_partners(grading_list.rows))
     return not batch.pending_count
+
+
+def confirmed_partners(rows: Iterable[GradingRow]) -> dict[int, int]:
+    """Return {partner ID: submitter ID} for the confirmed pairs to which these students belong."""
+    return {pair.partner: pair.submitter for row in rows for pair in row.partners if pair.is_confirmed}
+
+
+async def copy_grades_to_partners(session: Session, assignment: int, submitters: Mapping[int, int]) -> bool:
+    """Save each submitter's committed grade as their partners' draft. Return whether any draft changed.
+
+    Returned files are not copied, because they may contain the work. Students whom the user does not teach
+    are skipped, and so are partners who have left. Every release preview repeats this, which completes the
+    copies that could not be made at once, for example offline.
+
+    Args:
+        submitters: The ID of each partner's submitter. See `confirmed_partners`.
+    """
+    if not submitters or not (await session.status()).quorum:
+        return False
+    students = {*submitters, *submitters.values()}
+    loaded = await load_grading_list(session, assignment=assignment, students=students, former=students)
+    rows = {row.student: row for row in loaded.rows}
+    has_changed = False
+    for partner, submitter in submitters.items():
+        if partner in rows and submitter in rows:
+            # An edit of the assignment can make a grade invalid. The partner then stays ungraded.
+            with suppress(InvalidInputError):
+                has_changed |= await _copy_grade(session, rows[submitter], rows[partner])
+    return has_changed
+
+
+async def _copy_grade(session: Session, source: GradingRow, partner: GradingRow) -> bool:
+    if source.saved_grade is None or source.decryption_error:
+        return False
+    choice = source.saved_choice
+    if not (source.find_version(partner.shared_submission) and source.find_version(choice.submission)):
+        return False  # The pair no longer share the work, or the grade was not given for it.
+    if partner.exempt or partner.is_inactive or not partner.accepts_copied_grade:
+        return False
+    content = replace(source.saved_grade, returned=None)
+    if content == partner.saved_grade and choice == partner.saved_choice:
+        return False
+    async with session.feature_state(GradeLocks)[partner.assignment, partner.student]:
+        if await find_grade_to_replace(session, partner.assignment, partner) != partner.grade:
+            return False
+        copied = replace(
+            partner.with_choice(choice), saved_grade=content, saved_choice=choice, has_copied_grade=True
+        )
+        await send_draft(session, copied, content, partner.grade, None, automatic=True)
+    return True
 
 
 def _needs_script_check(row: GradingRow, content: GradeContent) -> bool:
@@ -187,11 +246,17 @@ async def save_rescored_drafts(
 ) -> GradingList:
     """Save as drafts the grades that changed through a rubric edit or by merging two graders' scores.
 
+    Partners' copies of grades are brought up to date too.
+
     Returns the updated grading list. Nothing is saved without a quorum. It is safe to interrupt and to
     repeat, because `load_grading_list` computes the new scores each time, whether or not they have been
     saved.
     """
     grading_list = await load_grading_list(session, assignment=assignment, former=former)
+    if await copy_grades_to_partners(session, assignment, confirmed_partners(grading_list.rows)):
+        grading_list = await load_grading_list(
+            session, assignment=assignment, previous=grading_list, former=former
+        )
     rescored = [(row, row.saved_grade) for row in grading_list.rows if row.is_rescored and row.saved_grade]
     if not rescored or not (await session.status()).quorum:
         return grading_list
@@ -262,8 +327,16 @@ def _draft_write(
         context = command_id.context(GRADE, row.course, row.assignment)
         item = encrypt_item(as_stored(row, content), context, staff=staff, student=None, item_key=item_key)
         choice = row.choice_for(content)
+        is_copy = row.has_copied_grade and content == row.saved_grade and choice == row.saved_choice
         return GradeDraft(
-            row.assignment, row.student, replaces, choice.submission, item, edited_at, choice.declined
+            row.assignment,
+            row.student,
+            replaces,
+            choice.submission,
+            item,
+            edited_at,
+            choice.declined,
+            is_copy,
         )
 
     return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)

@@ -60,6 +60,17 @@ class ReleaseLine:
     will_release: bool
     reason: str
     has_conflict: bool = False
+    is_unsynced: bool = False
+
+    @property
+    def is_withheld(self) -> bool:
+        """Whether a problem holds a grade back. It is false if there is simply nothing new to release."""
+        row = self.row
+        has_new_grade = row.saved_grade is not None and row.has_unreleased_changes
+        is_unreadable = bool(row.decryption_error or row.script.error)
+        return not self.will_release and (
+            has_new_grade or is_unreadable or self.has_conflict or self.is_unsynced
+        )
 
     @property
     def needs_check(self) -> bool:
@@ -135,7 +146,8 @@ async def preview_release(
             needs_update = True
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
             reason = _("offline: work may have arrived")
-        if session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}:
+        is_unsynced = session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}
+        if is_unsynced:
             reason = _("has not synced yet")
         will_release = not reason
         if row.student in conflicts:
@@ -144,7 +156,7 @@ async def preview_release(
             reason = " · ".join(_script_warnings(row, has_strays=row.student in strays))
         elif will_release:
             reason = _release_warning(row)
-        lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts))
+        lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts, is_unsynced))
     return ReleasePreview(
         assignment,
         tuple(lines),
@@ -182,6 +194,8 @@ def _release_warning(row: GradingRow) -> str:
         return _("not posted") if row.kind.has_posts else _("not submitted")
     if status.facts.needs_grading:
         return _("posts not graded") if row.kind.has_posts else _("newer version not graded")
+    if row.has_unconfirmed_partner:
+        return _("partner not confirmed")
     if row.saved_grade is not None and row.saved_grade.returned is not None:
         return _("with returned files")
     return ""

@@ -48,8 +48,10 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow, list_members
+from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.queries import IdFilter
+from lms_desktop.school.submissions.partners import PartnerRow, list_partners
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
@@ -79,6 +81,11 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         first_post: For a discussion, the ID of the student's first post. It stands in for a submission, and
             `versions` is empty.
         script: For a test on paper, the student's scanned pages. `versions` is empty.
+        partners: The pairs in which the student is the submitter or the partner.
+        shared_submission: For a confirmed partner, the ID of the classmate's current submission.
+        shared_times: The (ID, penalty time) of classmates' submissions that the student's grades may be for.
+        has_copied_grade: `saved_grade` is an unedited copy of the submitter's grade.
+        graded_at: When `saved_grade` was committed (Unix ms), or 0.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -98,6 +105,11 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     has_stale_zero: Annotated[bool, Since(2)] = False
     first_post: Annotated[int | None, Since(2)] = None
     script: Annotated[ScriptStatus, Since(2)] = ScriptStatus()
+    partners: Annotated[tuple[PartnerRow, ...], Since(3)] = ()
+    shared_submission: Annotated[int | None, Since(3)] = None
+    shared_times: Annotated[tuple[tuple[int, int], ...], Since(3)] = ()
+    has_copied_grade: Annotated[bool, Since(3)] = False
+    graded_at: Annotated[int, Since(3)] = 0
 
     def facts(self, now: int) -> WorkFacts:
         """Add what the grader knows: the decrypted grades and script, and any autosave on this computer."""
@@ -153,9 +165,9 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def current_submission(self) -> int | None:
-        """The ID of `current_version`, or `first_post`."""
+        """The ID of `current_version`, or else `first_post` or `shared_submission`."""
         version = self.current_version
-        return self.first_post if version is None else version.submission
+        return (self.first_post or self.shared_submission) if version is None else version.submission
 
     @property
     def counted_version(self) -> SubmissionRow | None:
@@ -174,11 +186,39 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     def penalty_time(self, submission: int | None) -> int | None:
         """Return the time (Unix ms) at which a version counts as submitted when its late penalty is computed.
 
-        `submission` is the ID of a version or, in a discussion, of the first post. Any other ID gives None.
+        `submission` is the ID of a version, a shared submission or a first post. Any other ID gives None.
         """
         if (version := self.find_version(submission)) is not None:
             return version.penalty_time
-        return self.submitted if submission is not None and submission == self.first_post else None
+        if submission is not None and submission == self.first_post:
+            return self.submitted
+        return dict(self.shared_times).get(submission or 0)
+
+    @property
+    def has_unconfirmed_partner(self) -> bool:
+        """Whether the student has named a partner on whom staff have yet to decide."""
+        return any(pair.submitter == self.student and not pair.is_confirmed for pair in self.partners)
+
+    @property
+    def accepts_copied_grade(self) -> bool:
+        """Whether a copy of the submitter's grade would overwrite nothing that staff gave this partner.
+
+        A copy may replace an earlier copy, or a zero or reminder for missing work that was entered before
+        the confirmation. It never replaces feedback that the student has yet to receive.
+        """
+        if self.has_autosave or self.decryption_error:
+            return False
+        grade = self.saved_grade
+        if grade is None or self.has_copied_grade:
+            return True
+        is_for_missing_work = self.saved_choice == VersionChoice() and not (grade.points or grade.scores)
+        has_new_feedback = self.has_unreleased_changes and not replace(grade, points=None).is_blank
+        is_confirmed_since = any(
+            self.graded_at <= (pair.accepted_at or 0)
+            for pair in self.partners
+            if pair.partner == self.student
+        )
+        return is_for_missing_work and is_confirmed_since and not has_new_feedback
 
     def choice_for(self, grade: GradeContent) -> VersionChoice:
         """Return the version that `grade` will refer to when it is saved.
@@ -329,6 +369,8 @@ async def load_grading_list(
         rubric=rubric,
         concurrent_scores=concurrent,
         regrades=regrades,
+        partners=await session.query(list_partners, assignment, 0) if session.supports(PartnerRow) else (),
+        shared_times=await _load_shared_times(session, statuses, versions, grades),
         scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
     )
     rows = tuple(map(builder.build, statuses))
@@ -383,6 +425,29 @@ async def _load_stored_grades(
         if isinstance(result, CannotDecryptError):
             errors[grade] = str(result)
     return _StoredGrades(rows, contents, errors, scale, script_digests)
+
+
+async def _load_shared_times(
+    session: Session,
+    statuses: Sequence[SubmissionStatusRow],
+    versions: Mapping[int, Sequence[SubmissionRow]],
+    grades: _StoredGrades,
+) -> dict[int, tuple[tuple[int, int], ...]]:
+    """Return `GradingRow.shared_times` by student."""
+    shared: dict[int, set[int]] = {}
+    for status in statuses:
+        graded = [grades.rows[grade].submission for grade in (status.grade, status.released) if grade]
+        own = {version.submission for version in versions.get(status.student, ())}
+        others = set(filter(None, (status.submission, *graded))) - own
+        if others and status.kind.has_versions:
+            shared[status.student] = others
+    if not shared:
+        return {}
+    times = await session.query(list_submission_times, tuple(set().union(*shared.values())))
+    return {
+        student: tuple((row.submission, row.submitted) for row in times if row.submission in submissions)
+        for student, submissions in shared.items()
+    }
 
 
 @dataclass(frozen=True, slots=True)
@@ -460,6 +525,8 @@ class _RowBuilder:
     concurrent_scores: Mapping[tuple[int, int], Scores]
     regrades: Regrades
     scripts: Mapping[int, ScriptStatus]
+    partners: Sequence[PartnerRow]
+    shared_times: Mapping[int, tuple[tuple[int, int], ...]]
 
     def build(self, status: SubmissionStatusRow) -> GradingRow:
         grades = self.grades
@@ -486,6 +553,13 @@ class _RowBuilder:
             saved_choice=saved_choice,
             first_post=status.submission if status.kind.has_posts else None,
             script=self._script_status(status),
+            partners=tuple(
+                pair for pair in self.partners if status.student in (pair.submitter, pair.partner)
+            ),
+            shared_submission=status.submission if status.is_shared else None,
+            shared_times=self.shared_times.get(status.student, ()),
+            has_copied_grade=grade is not None and grade.is_copy,
+            graded_at=0 if grade is None else grade.timestamp,
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
 

@@ -29,7 +29,7 @@ from lms_desktop.wire import Since
 
 
 class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
-    """An assignment on the student's Grades page. `content` is empty until the grade is released."""
+    """An assignment on the student's My work page. `content` is empty until the grade is released."""
 
     content: GradeContent
     late_penalty: int = 0

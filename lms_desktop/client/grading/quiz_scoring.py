@@ -43,7 +43,7 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.client.courses.granted_time import load_granted_time
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_late_policy
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -482,7 +482,7 @@ class QuizScorer:
                 grading_list,
                 histories,
                 await self._load_marks(quiz),
-                (await load_scheme(session, quiz.course)).late,
+                await load_late_policy(session, quiz.course),
                 scripts=scripts,
                 granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
             )

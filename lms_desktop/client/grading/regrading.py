@@ -13,6 +13,8 @@ from lms_desktop.client.grading.grade_attachments import release_attachments, re
 from lms_desktop.client.grading.grade_autosaves import SavedGradeForm
 from lms_desktop.client.grading.grade_drafts import (
     as_stored,
+    confirmed_partners,
+    copy_grades_to_partners,
     find_grade_to_replace,
     lock_grade,
     merge_stored_scores,
@@ -66,6 +68,7 @@ async def regrade(
         )
         grade = session.last_writes[GRADE, assignment, row.student]
     await release_attachments(session, record, [replace(row, grade=grade)])
+    await copy_grades_to_partners(session, assignment, confirmed_partners([row]))
     return sent
 
 

@@ -126,12 +126,13 @@ class _Exporter:
         items += [await self._add_images(item) for item in await self._announcements()]
         saved = await load_scheme(self._session, self._course)
         scheme = saved.without_terms()
-        if scheme != saved:
+        if saved.term_weights or scheme.rules != saved.rules:
             self._notes.append(_("The terms that you chose for items, and their weights, are not exported."))
         rules = tuple(
             replace(scheme.rule_for(key), item=plan_id) for plan_id, key in self._stable_ids.items()
         )
-        if replace(scheme, rules=()) != await load_default_scheme(self._session, self._course):
+        default = await load_default_scheme(self._session, self._course)
+        if replace(scheme, rules=()) != default.without_terms():
             self._notes.append(_("Other systems will not import: {names}.").format(names=_("Grading scheme")))
         questions = tuple(
             CourseQuestion(question.title, question.item) for question in self._bank.questions.values()

@@ -464,6 +464,7 @@ class CourseImport:
         If the default has a time zone for late days, that zone and its rule for extra time are kept.
         """
         source = _settings(self._model.scheme.without_terms())
+        source = replace(source, weighted_by_term=default.weighted_by_term, equal_terms=default.equal_terms)
         return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
 
     def _published_quizzes(self, stable_ids: Mapping[int, int]) -> set[int]:

@@ -7,8 +7,10 @@ from lms_desktop.client.machines.machines import DAY_MS
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import (
+    BackupContents,
     BackupInfo,
     BackupState,
+    BackUpToNewDrive,
     CancelBackup,
     ConfigureBackup,
     GetBackupState,
@@ -22,7 +24,9 @@ LIST_TIMEOUT_S: Final = 60.0
 
 
 def format_backup_warning(state: BackupState) -> str:
-    """Return a warning if backups are missing or overdue, and otherwise ""."""
+    """Return a warning if backups are missing, overdue or failing, and otherwise ""."""
+    if state.failed_ms:
+        return _("The last backup failed. {reason}").format(reason=state.error)
     if not state.overdue:
         return ""
     if state.last is None:
@@ -31,12 +35,24 @@ def format_backup_warning(state: BackupState) -> str:
         )
     days = (time.time_ns() // 1_000_000 - state.last.created_ms) // DAY_MS
     return ngettext(
-        "The latest backup, made by {machine}, is {n} day old. Check that computer or set up backups on "
-        "another.",
-        "The latest backup, made by {machine}, is {n} days old. Check that computer or set up backups on "
-        "another.",
+        "The latest backup, made by {machine}, is {n} day old. Back up to a USB stick, or check that "
+        "computer.",
+        "The latest backup, made by {machine}, is {n} days old. Back up to a USB stick, or check that "
+        "computer.",
         days,
     ).format(n=days, machine=state.last.machine)
+
+
+def format_missing_files(contents: BackupContents) -> str:
+    """Return a warning if files are missing from a backup, and otherwise ""."""
+    if not contents.missing:
+        return ""
+    problem = ngettext(
+        "{n} file was not on this computer, and is not in the backup.",
+        "{n} files were not on this computer, and are not in the backup.",
+        contents.missing,
+    ).format(n=contents.missing)
+    return problem + " " + _("Run backups on a storage computer, which has all submitted files.")
 
 
 async def get_backup_state(session: Session) -> BackupState:
@@ -67,9 +83,13 @@ async def configure_backup(
     await session.send_admin_request(ConfigureBackup(folder, hour, keep, elsewhere))
 
 
-async def start_backup(session: Session) -> None:
-    """Start a backup. Poll `get_backup_state` for progress."""
-    await session.send_admin_request(StartBackup())
+async def start_backup(session: Session, *, accept_new_drive: bool = False) -> None:
+    """Start a backup. Poll `get_backup_state` for progress.
+
+    Args:
+        accept_new_drive: Use the drive at the folder's path although earlier backups went to another.
+    """
+    await session.send_admin_request(BackUpToNewDrive() if accept_new_drive else StartBackup())
 
 
 async def verify_backup(session: Session, *, name: str) -> None:

@@ -403,7 +403,7 @@ class LabShutdownCheck:
         text: The answer and its reason, for display.
         needed: The names of offline machines to turn on first.
         unknown: The names of machines not seen since the node started, which may also hold unsynced work.
-        stay_on: The names of the storage nodes.
+        stay_on: The names of the storage nodes, unless the school has only one machine.
     """
 
     safe: bool
@@ -426,6 +426,8 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
         )
     if _holds_lost_entries(machine, overview):
         return MachineShutdownCheck(False, _("No: needed for recovery"))
+    if len(overview.members) == 1 and machine.machine != overview.gateway:
+        return MachineShutdownCheck(True, _("Yes"))
     if not has_quorum_without(overview, machine):
         return MachineShutdownCheck(False, _("No: stops sync"))
     if machine.machine == overview.gateway:
@@ -471,7 +473,7 @@ def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
         for item in unsynced
     )
     unseen = tuple(item.name for item in overview.members if not item.online and item.last_seen_ms is None)
-    stay_on = tuple(item.name for item in overview.members if item.storage_node)
+    stay_on = tuple(item.name for item in overview.members if item.storage_node and len(overview.members) > 1)
     unseen_note = ""
     if unseen:
         names = ", ".join(unseen)

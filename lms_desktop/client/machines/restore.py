@@ -39,6 +39,7 @@ from lms_desktop.protocol.local import (
 from lms_desktop.school.machines.lifecycle import KitRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.school.people.people import PersonKeysRow, Role
+from lms_desktop.system.drives import list_removable_drives
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
@@ -86,6 +87,15 @@ async def find_backups(folder: Path) -> tuple[AvailableBackup, ...]:
     with _convert_backup_errors():
         backups = await asyncio.to_thread(folders.list_backups, folder)
     return tuple(_to_listing(backup) for backup in backups)
+
+
+async def find_stick_with_backups() -> Path | None:
+    """Return the first removable drive that has backups at its top level, or None."""
+    for drive in await asyncio.to_thread(list_removable_drives):
+        with contextlib.suppress(InvalidFileError):  # Choosing an unreadable drive by hand reports it.
+            if await find_backups(drive):
+                return drive
+    return None
 
 
 async def restore_school(

@@ -17,6 +17,7 @@ from lms_desktop.client.people.recovery_kit import build_registration
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
+from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
 from lms_desktop.school.machines.lifecycle import SchoolEdit, get_school
@@ -138,14 +139,16 @@ async def create_school(  # noqa: PLR0913
     except GenesisError as error:
         raise InvalidInputError(str(error), hint=_("Shorten the names and try again.")) from error
     cluster_id = genesis.cluster_id
-    text = printouts.RecoveryKitText(
-        school,
-        cluster_id.hex()[:16],
-        name,
-        username,
-        _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC)),
-        recovery.text,
-    )
+    with printout_language(get_locale(locale)):
+        text = printouts.RecoveryKitText(
+            school,
+            cluster_id.hex()[:16],
+            name,
+            username,
+            _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC)),
+            recovery.text,
+            get_locale(locale),
+        )
     (passphrase, wrapped), _written = await asyncio.gather(
         asyncio.to_thread(
             wrap_with_new_passphrase,

@@ -85,7 +85,7 @@ class _LastMessage(Record):
 
 async def list_message_courses(session: Session, *, student: int | None = None) -> list[CourseRow]:
     """Return the active courses in which the user may start a thread, with `student` if one is given."""
-    courses = [row for row in await list_courses(session) if row.teaches and not row.archived]
+    courses = [row for row in await list_courses(session) if row.teaches and not row.is_class_page]
     if student is None:
         return courses
     return [row for row in courses if student in await _load_students(session, row)]

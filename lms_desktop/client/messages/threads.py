@@ -29,6 +29,7 @@ from lms_desktop.client.tutor import conversations
 from lms_desktop.client.tutor.conversations import to_transcript_entries, to_transcript_quotes
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.locales import printout_language
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.encrypted_items import EncryptedRow
@@ -139,7 +140,7 @@ class PublishedAnswer(ClassAnswerRow):
 
 async def list_own_courses(session: Session) -> list[CourseRow]:
     """Return the courses to whose staff the signed-in student may write."""
-    return [row for row in await list_courses(session) if row.is_student and not row.archived]
+    return [row for row in await list_courses(session) if row.is_student and not row.is_class_page]
 
 
 async def list_own_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
@@ -358,11 +359,13 @@ async def mark_read(session: Session, *, item: int) -> None:
 
 async def render_thread_pdf(session: Session, *, question: int) -> bytes:
     """Render a thread as a PDF for printing. Fails as `load_thread` does."""
-    return await printouts.render_transcript_pdf(await _build_transcript(session, question))
-
-
-async def _build_transcript(session: Session, question: int) -> printouts.Transcript:
     thread = await load_thread(session, question=question)
+    course = await get_course(session, thread.summary.course)
+    with printout_language(course.locale, session.school_locale):
+        return await printouts.render_transcript_pdf(_build_transcript(session, thread))
+
+
+def _build_transcript(session: Session, thread: MessageThread) -> printouts.Transcript:
     summary = thread.summary
     subject = summary.course_title + (f": {summary.assignment_title}" if summary.assignment_title else "")
     entries = [_to_transcript_entry(post, session.zone) for post in thread.posts]

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from lms_desktop.client.cohorts.cohorts import titles_by_member
+from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts, titles_by_member
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import printouts
@@ -17,7 +17,6 @@ from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
-from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.people import people as school_people
 from lms_desktop.school.people.people import (
@@ -56,6 +55,7 @@ class NewPerson:
     id_hash: bytes = b""
     email_hash: bytes = b""
     surname: str = ""
+    student_number: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -288,14 +288,18 @@ async def rename(
         InvalidInputError: Either is invalid, or the username is taken.
         CommandRejectedError: The command was rejected.
     """
-    hashes = next(
-        ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
-        (b"", b""),
-    )
+    account = next((row for row in await list_accounts(session) if row.person == person), None)
+    hashes = (account.id_hash, account.email_hash) if account else (b"", b"")
     name = clean_name(name)
     surname = clean_name(surname)
     command = PersonRename(
-        person, name, normalize_username(username), *hashes, surname, sort_name(name, surname)
+        person,
+        name,
+        normalize_username(username),
+        *hashes,
+        surname,
+        sort_name(name, surname),
+        student_number=account.student_number if account else "",
     )
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
@@ -311,7 +315,7 @@ async def sort_by_class(
     session: Session, invitations: Sequence[PrintableInvitation]
 ) -> tuple[PrintableInvitation, ...]:
     """Return the invitations with their people's classes, sorted by first class and then by name."""
-    classes = titles_by_member(await session.query(list_cohorts))
+    classes = titles_by_member(await load_labelled_cohorts(session))
     people = await session.query(school_people.list_people)
     ranks = {row.username: rank for rank, row in enumerate(people)}
     titles = {row.username: tuple(classes[row.person]) for row in people}
@@ -352,9 +356,13 @@ def _prepare_new_account(session: Session, person: NewPerson) -> tuple[Printable
         person.email_hash,
         person.surname,
         sort_name(name, person.surname),
+        person.student_number,
     )
     is_kept = session.keeps_invitation_code(person.role)
-    return PrintableInvitation(name, username, person.role, code, session.school, is_kept=is_kept), command
+    invitation = PrintableInvitation(
+        name, username, person.role, code, session.school, is_kept=is_kept, locale=session.school_locale
+    )
+    return invitation, command
 
 
 def _prepare_reinvitation(session: Session, person: PersonRow) -> tuple[PrintableInvitation, PersonInvite]:
@@ -362,7 +370,13 @@ def _prepare_reinvitation(session: Session, person: PersonRow) -> tuple[Printabl
     key = derive_invitation_key(session.cluster_id, code)
     is_kept = session.keeps_invitation_code(person.role)
     invitation = PrintableInvitation(
-        person.name, person.username, person.role, code, session.school, is_kept=is_kept
+        person.name,
+        person.username,
+        person.role,
+        code,
+        session.school,
+        is_kept=is_kept,
+        locale=session.school_locale,
     )
     return invitation, PersonInvite(person.person, key.public)
 

@@ -1,10 +1,11 @@
 """Exports a student's data with the keys that the user already has.
 
 The student gets what has been released to them, and an instructor all that their own courses hold. An
-administrator gets the account and its audit log, and the names of the instructors who can add the rest.
+administrator gets the account and its audit log, and the names of the instructors who can add the rest. The
+records keeper also gets every report card.
 """
 
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from lms_desktop.client.courses.course import get_course, list_courses
@@ -14,6 +15,8 @@ from lms_desktop.client.personal_data.archive import ArchiveChapter, PersonalArc
 from lms_desktop.client.personal_data.context import StudentCourseExport, format_archive_time
 from lms_desktop.client.personal_data.items import export_items
 from lms_desktop.client.quizzes.attempt import find_running_exam
+from lms_desktop.client.report_cards.corrected_cards import list_terms_with_newer_grades
+from lms_desktop.client.report_cards.transcripts import load_transcript, render_transcript
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.audit.audit import MAX_AUDIT_ROWS, AuditFilter, list_audit_entries, list_last_erasures
@@ -23,6 +26,7 @@ from lms_desktop.school.courses.courses import CourseRow, list_members
 from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.people.people import PersonRow, list_people
+from lms_desktop.school.report_cards.class_teachers import get_records_keeper
 
 
 async def list_exportable_students(session: Session) -> list[PersonRow]:
@@ -76,6 +80,8 @@ async def export_student_data(
             course = await get_course(session, row.course)
             with archive.reading(course.content.title):
                 await _export_course(session, archive, student, course, course_content=course_content)
+        with archive.reading(_("Academic transcript")):
+            await _export_transcript(session, archive, student)
         if is_own or session.person.role is Role.ADMINISTRATOR:
             chapter = archive.add_chapter(_("Account"))
             await _export_facts(session, chapter, student, 0)
@@ -92,6 +98,12 @@ async def _add_notes(session: Session, archive: PersonalArchive, student: int) -
     archive.notes.append(_("Extract the whole archive first, so that the links to files work."))
     if student == session.person.number:
         archive.notes.append(_("Your instructors can add attendance and whatever they have not released."))
+    for term in await list_terms_with_newer_grades(session, student):
+        text = _(
+            "The report card for {term} may be out of date. A grade was issued or corrected after "
+            "it was signed."
+        )
+        archive.notes.append(text.format(term=term.full_name))
     (erasure,) = await session.query(list_last_erasures, (student,))
     if erasure.timestamp:
         erased = format_archive_time(erasure.timestamp, session.zone)
@@ -127,6 +139,23 @@ async def _export_course(
         with export.reading(name):
             await step(export)
     await _export_facts(session, chapter, student, course.course)
+
+
+async def _export_transcript(session: Session, archive: PersonalArchive, student: int) -> None:
+    if student == session.person.number:  # Her archive has the signed cards themselves.
+        return
+    transcript = await load_transcript(session, student)
+    if transcript.unreadable:
+        for keeper in await session.query(get_records_keeper):
+            text = _("The records keeper, {name}, can export every report card.")
+            archive.notes.append(text.format(name=keeper.name))
+
+    async def blocks() -> AsyncIterator[bytes]:
+        yield await render_transcript(session, transcript)
+
+    if transcript.cards:
+        entry = archive.add_chapter(_("Report cards")).add_entry(_("Academic transcript"))
+        await archive.add_file(entry, "academic-transcript.pdf", blocks())
 
 
 async def _require_course_key(session: Session, course: CourseRow) -> None:

@@ -53,8 +53,14 @@ from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, ExtraTime, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import AttemptSecret
 from lms_desktop.school.records import record_label
-from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
-from lms_desktop.school.report_cards.term_reports import TermDraft, TermReport, TutorComment
+from lms_desktop.school.report_cards.cards import CardSeal, ReportCard, list_released_cards
+from lms_desktop.school.report_cards.term_reports import (
+    IssuedGrade,
+    TermCorrection,
+    TermDraft,
+    TermReport,
+    TutorComment,
+)
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
 from lms_desktop.school.workspaces.workspaces import LoweredHand, RestoredKeys, WorkspaceCheckpoint
 
@@ -218,6 +224,7 @@ async def _term_grade(
         entry.add(_("Total"), format_percent(figures.term.percent), figures.term.label)
         entry.add(_("Year total"), format_percent(figures.year.percent), figures.year.label)
         entry.add(_("Missing"), str(figures.missing))
+        entry.add(_("Reason"), item.content.reason)
 
 
 async def _term_name(export: StudentCourseExport, row: PersonalItemRow) -> str:
@@ -259,7 +266,7 @@ class ItemExporter(NamedTuple):
     Attributes:
         heading: Untranslated. A declared record has its policy's label instead.
         has_history: Export earlier versions too. This is off for scripts, whose earlier versions can hold a
-            classmate's misplaced page.
+            classmate's misplaced page, and for report cards, which can have held a classmate's comment.
     """
 
     kind: type[ItemPlaintext]
@@ -291,10 +298,11 @@ ITEM_EXPORTERS: Final = {
         ItemExporter(TermOverride, _total_override),
         ItemExporter(GradeOffer, _offer),
         ItemExporter(TransferOffer, _offer),
-        ItemExporter(TermDraft, _term_grade),
-        ItemExporter(TutorComment, _term_grade),
-        ItemExporter(TermReport, _term_grade),
-        ItemExporter(ReportCard, _report_card),
+        ItemExporter(TermDraft, _term_grade, has_history=False),
+        ItemExporter(TutorComment, _term_grade, has_history=False),
+        ItemExporter(TermReport, _term_grade, has_history=False),
+        ItemExporter(TermCorrection, _term_grade, has_history=False),
+        ItemExporter(ReportCard, _report_card, has_history=False),
         ItemExporter(WorkspaceCheckpoint, _checkpoint),
     )
 }
@@ -302,6 +310,7 @@ SKIPPED_ITEMS: Final = {
     ExchangeContent.TYPE: "Its ciphertext is in the log, so it has a section of its own.",
     AttemptCheckpoint.TYPE: "It is exported with its attempt.",
     ScriptDecision.TYPE: "The quiz results have the answer that was decided.",
+    IssuedGrade.TYPE: "It repeats a term grade, and is exported with the totals.",
     CardSeal.TYPE: "It is a hash of the exported report card.",
     TransferMapping.TYPE: "It has only IDs. The offer and the resulting grades are exported.",
     OfferClosed.TYPE: "It has only IDs.",
@@ -317,6 +326,9 @@ async def export_items(export: StudentCourseExport) -> None:
     rows = [row for row in rows if row.type not in SKIPPED_ITEMS]
     if export.is_own:
         rows = [row for row in rows if row.student_key is not None]
+        # Another class may have signed the card that replaced this course's last one.
+        cards = {row.item for row in await export.session.query(list_released_cards, export.student)}
+        rows = [row for row in rows if row.type != ReportCard.TYPE or row.item in cards]
     newest = {(row.type, row.assignment, row.slot): row for row in rows}
     for row in rows:
         is_replaced = row.slot is not None and newest[row.type, row.assignment, row.slot] is not row

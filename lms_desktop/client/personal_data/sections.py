@@ -6,7 +6,7 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.gradebook.explanation import explain_items, format_total
+from lms_desktop.client.gradebook.explanation import explain_items, format_result, format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.personal_data.archive import ArchiveEntry
 from lms_desktop.client.personal_data.context import StudentCourseExport
@@ -43,7 +43,7 @@ async def export_totals(export: StudentCourseExport) -> None:
             late = _("Late") if cell.status.delivery is WorkState.LATE else ""
             entry.add(row.item.title, row.score, late, row.note)
         for term, total in zip(book.terms, line.terms, strict=True):
-            entry.add(f"{term.name} {term.year}", format_total(book.scheme, total.percent))
+            entry.add(f"{term.name} {term.year}", format_result(book.scheme, total))
         entry.add(_("Course total"), format_total(book.scheme, line.percent))
 
 

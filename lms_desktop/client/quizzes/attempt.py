@@ -126,6 +126,8 @@ class QuizAttempt:
         self._error: ClientError | None = None
         self._session = session
         self._key = point.key
+        padded_size = max(1024, PADDING_PER_QUESTION * len(self.prompts))
+        self._encryptor = autosaves.AnswersEncryptor(point.key, padded_size)
         now = clock.now_ms()
         machine = (session.link.node and session.link.node.machine) or 0
         self.is_autosave_missing = point.has_quarantined or (
@@ -263,8 +265,12 @@ class QuizAttempt:
     def answer(self, response: Response) -> None:
         """Record a response for the next `save`. It is ignored unless the attempt `is_editable`."""
         if self.is_editable:
-            responses = (self.responses | {response.item: response}).values()
-            answered = tuple(response for response in responses if response.is_answered)
+            responses = self.responses
+            if response.is_answered:
+                responses[response.item] = response
+            else:
+                responses.pop(response.item, None)
+            answered = tuple(responses.values())
             self._answers = replace(self._answers, responses=answered, time=self.clock.now_ms())
 
     def set_flag(self, item: int, is_flagged: bool) -> None:
@@ -385,8 +391,7 @@ class QuizAttempt:
         if self._saved is None or self._saved.answers is not answers:
             if self._session.rules_version < RULES_VERSION:  # The check inspects every answer.
                 await self._session.require_supported(answers)
-            ciphertext = answers.encrypt(self._key, max(1024, PADDING_PER_QUESTION * len(self.prompts)))
-            value = await self._writer.sign(ciphertext)
+            value = await self._writer.sign(self._encryptor.encrypt(answers))
             self._saved = SignedAnswers(value, self._key, answers)
         return self._saved
 

@@ -12,7 +12,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Annotated, ClassVar, Final, NamedTuple, TypeVar
 
-from msgspec import Meta
+from msgspec import Meta, Raw
+from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS
@@ -73,6 +74,25 @@ class AttemptAnswers(AttemptValue):
     flagged: Annotated[tuple[Count, ...], Meta(max_length=MAX_QUESTIONS)] = ()
     ancestors: Annotated[tuple[tuple[Slot, Count, Count], ...], Meta(max_length=MAX_ANCESTORS)] = ()
     is_final: bool = False
+
+
+class AnswersEncryptor:
+    """Encrypts the successive autosaves of one attempt, and encodes only the responses that have changed."""
+
+    def __init__(self, key: bytes, min_size: int) -> None:
+        self._key = key
+        self._min_size = min_size
+        self._encoded: dict[int, tuple[Response, Raw]] = {}
+
+    def encrypt(self, answers: AttemptAnswers) -> bytes:
+        """Return the equivalent of `answers.encrypt`."""
+        responses = []
+        for response in answers.responses:
+            cached = self._encoded.get(response.item)
+            if cached is None or cached[0] is not response:
+                cached = self._encoded[response.item] = response, Raw(encode(response))
+            responses.append(cached[1])
+        return replace(answers, responses=responses).encrypt(self._key, self._min_size)
 
 
 class AttemptPresence(AttemptValue):

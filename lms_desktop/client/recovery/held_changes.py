@@ -14,7 +14,6 @@ from msgspec.structs import replace
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_register, mark_label
-from lms_desktop.client.audit.rejections import is_grading_or_attendance
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.encryption import GRADE, GradeContent, encrypt_item
@@ -29,7 +28,12 @@ from lms_desktop.protocol.local import GetCommand
 from lms_desktop.protocol.peers import OrphanDetails
 from lms_desktop.school import limits
 from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, Mark
-from lms_desktop.school.audit.held_changes import HeldChangeRow, HeldChangesDecide, list_held_changes
+from lms_desktop.school.audit.held_changes import (
+    HeldChangeRow,
+    HeldChangesDecide,
+    is_grading_or_attendance,
+    list_held_changes,
+)
 from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade, TermOverride
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.grading.grades import (

@@ -22,6 +22,7 @@ from lms_desktop.protocol.local import CountOrphans, ListOrphans
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
 from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
 from lms_desktop.school.audit.audit import AuditRow
+from lms_desktop.school.cohorts.cohorts import CohortSave
 from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave
 from lms_desktop.school.courses.overrides import Override
@@ -32,6 +33,8 @@ from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
+from lms_desktop.school.rollover.promotions import RolloverSave
+from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import ERASED_TEXT, Command, Trait, derive_record_id
 from lms_desktop.school.tutor.tutor import TutorConfigure
@@ -109,7 +112,7 @@ class LostChanges:
 
     Attributes:
         own: The user's unresolved changes, oldest first.
-        pending: Everyone's unresolved commands, by reference.
+        pending: Everyone's unresolved commands by reference, oldest first.
         replaced: Maps the reference of each restored command to that of its replacement.
     """
 
@@ -168,8 +171,17 @@ def walk_values(value: object) -> Iterator[object]:
         yield from walk_values(part)
 
 
+def _named_members(command: Command) -> tuple[int, ...]:
+    match command:
+        case CohortSave():
+            return command.added
+        case RolloverSave():
+            return tuple(each.student for each in command.students)
+    return tuple(getattr(command, "students", ()))
+
+
 async def _check_student(session: Session, change: LostChange) -> str:
-    for member in getattr(change.command, "students", ()):
+    for member in _named_members(change.command):
         if member < change.details.first_new_person:
             change.students += tuple(row.name for row in await session.query(get_person_keys, member))
     student = getattr(
@@ -250,7 +262,7 @@ async def _collect_keys(
     """Add the course and group keys that an orphaned command created and that the person can unwrap."""
     generations: list[tuple[int, KeyGeneration]]
     match command:
-        case CourseCreate():
+        case CourseCreate() | CourseProvision():
             generations = [(command_id.reference, command.generation)]
         case CourseSetStaff():
             generations = [

@@ -7,10 +7,12 @@ rewritten. Each replacement is validated before it is sent: one that would be re
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
+from itertools import takewhile
 from typing import Any, Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import build_override
@@ -32,6 +34,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.records import prepare_save, wrap_for_students
+from lms_desktop.client.recovery.lost_accounts import without_lost_accounts
 from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, load_lost_changes, walk_values
 from lms_desktop.client.release_keys import (
     release_recipient,
@@ -41,6 +44,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit.audit import list_last_erasures
+from lms_desktop.school.cohorts.cohorts import CohortCreate
 from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.courses.courses import CourseCreate
 from lms_desktop.school.courses.drafts import (
@@ -53,6 +57,7 @@ from lms_desktop.school.courses.drafts import (
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.discussions.listing import list_unshared_versions
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostApprove, TopicPostEdit
+from lms_desktop.school.gradebook.calendar import YearFinish
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -70,7 +75,12 @@ from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
+from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.term_reports import TermReport
+from lms_desktop.school.rollover.promotions import RolloverSave
+from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command, Trait, remap_ids
+from lms_desktop.school.submissions.partners import PartnerDecide
 from lms_desktop.school.submissions.submissions import SubmissionAccept, list_assignment_submissions
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
@@ -208,7 +218,11 @@ class _Restorer:
             Trait.RESTORABLE in other.TRAITS for other in needed
         ):
             raise NotRestorableError(_("It depends on another change that has not been restored yet."))
-        if isinstance(command, GradeDraft | GradeCorrect | SubmissionAccept):
+        if isinstance(command, TermClose | YearFinish) and self._follows_lost_reports(change):
+            raise NotRestorableError(
+                _("Teachers must first restore the term grades that they issued. Try again later.")
+            )
+        if isinstance(command, GradeDraft | GradeCorrect | SubmissionAccept | PartnerDecide):
             await self._await_submissions(change)
         elif isinstance(command, AssignmentClose | AssignmentArchive) and not await self._await_submissions(
             change
@@ -219,6 +233,11 @@ class _Restorer:
                     "try again."
                 )
             )
+
+    def _follows_lost_reports(self, change: LostChange) -> bool:
+        """Return whether an earlier term report is still lost. A closed term would reject it for good."""
+        earlier = takewhile(lambda command: command is not change.command, self._lost.pending.values())
+        return any(isinstance(command, RecordSave) and command.type == TermReport.TYPE for command in earlier)
 
     async def _await_submissions(self, change: LostChange) -> bool:
         """Return whether the assignment's submissions have been recovered. Waits once per assignment."""
@@ -245,11 +264,11 @@ class _Restorer:
     async def _rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
         command: Command = self._remap(change.command)
         plaintext = self._remap(change.plaintext)
+        _require_original_ids(change, command, command_id)
         match command:
-            case CourseCreate() | GradeFile() if command_id != change.command_id or command != change.command:
-                raise NotRestorableError(
-                    _("This change can no longer be restored. Redo it if it is still needed.")
-                )
+            case CohortCreate() | RolloverSave() | CourseProvision():
+                await self._refuse_duplicate_class(command)
+                return await without_lost_accounts(self._session, command, change.details.first_new_person)
             case GradeRelease():
                 return await self._rebuild_release(command)
             case RecordSave():
@@ -270,6 +289,12 @@ class _Restorer:
                 return await self._reencrypt(command, plaintext, command_id)
             case _:
                 return command
+
+    async def _refuse_duplicate_class(self, command: Command) -> None:
+        if isinstance(command, CohortCreate):
+            classes = await load_cohorts(self._session, command.year or None)
+            if any(row.title.casefold() == command.title.casefold() for row in classes):
+                raise NotRestorableError(_("A class with this name has been created since. It was kept."))
 
     async def _rebuild_for_topic(
         self, command: TopicPost | TopicPostEdit | TopicPostApprove, plaintext: Any, command_id: CommandRef
@@ -431,6 +456,17 @@ class _Restorer:
             return None
         await fetch_blob(self._session.link, blob.manifest)
         return blob.manifest
+
+
+def _require_original_ids(change: LostChange, command: Command, command_id: CommandRef) -> None:
+    """Raise `NotRestorableError` if a command's keys or files are bound to IDs that have changed."""
+    has_new_id = command_id != change.command_id
+    if isinstance(command, CourseCreate | GradeFile):
+        is_stale = has_new_id or command != change.command
+    else:
+        is_stale = has_new_id and isinstance(command, CourseProvision)
+    if is_stale:
+        raise NotRestorableError(_("This change can no longer be restored. Redo it if it is still needed."))
 
 
 def _without_lost_students(command: PileEdit, first_new_person: int) -> PileEdit:

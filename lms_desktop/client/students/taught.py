@@ -9,7 +9,7 @@ from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 
 async def list_taught_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:
     """Return only the courses in which the user is an instructor or assistant, even for administrators."""
-    return [row for row in await list_courses(session, archived=archived) if row.teaches]
+    return [row for row in await list_courses(session, archived=archived) if row.teaches and row.is_listed]
 
 
 async def list_taught_students(session: Session) -> frozenset[int]:

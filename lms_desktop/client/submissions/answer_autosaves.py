@@ -5,6 +5,7 @@ knowledge of each other are joined into one text, so the student sees both and d
 """
 
 import asyncio
+import hashlib
 import secrets
 import time
 from collections.abc import Callable, Iterable
@@ -50,6 +51,11 @@ class TypedAnswer(ItemPlaintext):
     clock: Annotated[tuple[Dot, ...], Meta(max_length=20_000)] = ()
     time: Timestamp = 0
     submitted: Count = 0
+
+    @property
+    def digest(self) -> bytes:
+        """The SHA-256 hash of the text, which tells whether a file made from it is still up to date."""
+        return hashlib.sha256(self.text.encode()).digest()
 
     def includes(self, other: "TypedAnswer") -> bool:
         """Return whether this is `other` or was edited from it."""
@@ -183,10 +189,15 @@ class AnswerAutosave:
                 )
             )
 
-    async def clear(self) -> None:
-        """Delete the text that was submitted here. What was typed elsewhere in the meantime is kept."""
+    async def clear(self, digest: bytes | None = None) -> None:
+        """Delete the text that was submitted here. What was typed elsewhere in the meantime is kept.
+
+        Args:
+            digest: The `TypedAnswer.digest` of the submitted text, if the answer may have changed since.
+        """
         await self._load_local()
-        self.edit("")
+        if digest in (None, self.answer.digest):
+            self.edit("")
         self.on_change()
 
     async def sync(self, wait_s: float = ACK_WAIT_S) -> None:

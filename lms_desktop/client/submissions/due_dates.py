@@ -60,6 +60,7 @@ class StudentDeadline:
         is_graded = status.released is not None and status.graded_submission == status.submission
         return (
             status.submission is not None
+            and not status.is_shared
             and self.accepts_submissions
             and not is_graded
             and not self.is_overdue
@@ -115,10 +116,8 @@ class StudentDeadline:
         return "" if time is None else format_deadline(time, self.zone)
 
     def _lateness_text(self) -> str:
-        if not self.has_due_date:
-            return ""
         if not self.is_overdue:
-            return _("Work received after the due date is accepted and marked late.")
+            return ""
         return _("This assignment was due {span} ago. New submissions will be marked late.").format(
             span=format_interval(self.status.due, self.now, self.zone)
         )

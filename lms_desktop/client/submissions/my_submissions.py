@@ -37,12 +37,6 @@ class SubmissionHistory:
     entries: tuple[SubmissionEntry, ...]
     pending_count: int
 
-    @property
-    def courses(self) -> tuple[tuple[int, str], ...]:
-        """The (ID, title) of each course that has a submission, sorted by title."""
-        titles = {entry.row.course: entry.row.course_title for entry in self.entries}
-        return tuple(sorted(titles.items(), key=lambda course: course[1].casefold()))
-
 
 async def load_submission_history(session: Session) -> SubmissionHistory:
     """Load and decrypt all submissions of the signed-in student."""

@@ -9,6 +9,7 @@ import time
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.encryption import SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files import printouts
@@ -16,6 +17,7 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.locales import printout_language
 from lms_desktop.protocol.local import GetEnvelope, GetReceipt, ItemState, ListEarlierReceipts, OutboxItem
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import get_assignment
@@ -212,6 +214,12 @@ def describe_collection(session: Session, receipt: ReceiptDetails) -> str:
 
 async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> bytes:
     """Render a receipt as a PDF with the machine-readable receipt embedded."""
+    course = await get_course(session, receipt.version.course)
+    with printout_language(course.locale, session.school_locale):
+        return await printouts.render_receipt(_receipt_text(session, receipt), machine_readable=receipt.raw)
+
+
+def _receipt_text(session: Session, receipt: ReceiptDetails) -> printouts.ReceiptText:
     is_durable = receipt.state is ItemState.DURABLE
     version = receipt.version
     details = receipt.details
@@ -224,7 +232,7 @@ async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> by
     if receipt.collector is not None:
         heading = _("Receipt for work collected for “{assignment_title}”")
         collected_by = [(_("Collected by"), receipt.collector)]
-    text = printouts.ReceiptText(
+    return printouts.ReceiptText(
         heading=heading.format(assignment_title=version.title),
         short_code=receipt.short_code,
         lines=(
@@ -252,7 +260,6 @@ async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> by
             )
         ),
     )
-    return await printouts.render_receipt(text, machine_readable=receipt.raw)
 
 
 def _format_file(file: FileEntry) -> str:

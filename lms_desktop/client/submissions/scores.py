@@ -10,7 +10,7 @@ from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.rubrics import AttemptScore
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.granted_time import load_granted_time
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_late_policy
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Session
@@ -105,12 +105,12 @@ async def count_own_grades(
         return []
     submissions = tuple(row.submission for row, _status in grades if row.submission)
     courses = list({status.course for _row, status in grades})
-    rows, schemes = await asyncio.gather(
+    rows, late_policies = await asyncio.gather(
         session.query(list_submission_times, submissions),
-        asyncio.gather(*(load_scheme(session, course) for course in courses)),
+        asyncio.gather(*(load_late_policy(session, course) for course in courses)),
     )
     times = {row.submission: row.submitted for row in rows}
-    policies = {course: scheme.late for course, scheme in zip(courses, schemes, strict=True)}
+    policies = dict(zip(courses, late_policies, strict=True))
     excused = [
         status.assignment
         for _row, status in grades

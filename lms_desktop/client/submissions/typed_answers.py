@@ -3,14 +3,30 @@
 import asyncio
 from pathlib import Path
 
+from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import FileWriteError, InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission, prepare_submission
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.submissions.submissions import SubmissionRow
 
 ANSWER_FILE_NAME = "answer.txt"
+SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
 MAX_ANSWER_CHARS = 100_000
+
+
+def needs_pdf(content: Assignment) -> bool:
+    """Return whether a typed answer meets the assignment's required files only as a PDF."""
+    required = content.required_files
+    return not matches_requirements(required, ANSWER_FILE_NAME) and matches_requirements(
+        required, SAMPLE_PDF_NAME
+    )
+
+
+def accepts_typed_answer(content: Assignment) -> bool:
+    """Return whether a typed answer can be one of the assignment's required files, if it has any."""
+    return matches_requirements(content.required_files, ANSWER_FILE_NAME) or needs_pdf(content)
 
 
 def check_answer(text: str) -> None:

@@ -19,7 +19,7 @@ from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 _SELECTION_KEY_PREFIX = "selection/"
 _MAX_EXCLUDED = 2_000
@@ -32,10 +32,11 @@ class SavedSelection(Record):
     Attributes:
         files: As they were when chosen; check them again before use.
         version: The latest submitted version at that time, or 0. A later one supersedes the selection.
-        typed: Path of the PDF that was generated from a typed answer, or empty.
+        typed: Path of the file that was generated from a typed answer, or empty.
         unchecked: Paths that were still being checked when the student left the page.
         excluded: The excluded files, from `pack_excluded`.
         folders: The folders that the files came from.
+        typed_digest: The `TypedAnswer.digest` of the text in `typed`, or empty if it is unknown.
     """
 
     files: Annotated[tuple[CheckedFile, ...], Meta(max_length=10_000)]
@@ -44,6 +45,7 @@ class SavedSelection(Record):
     unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
     excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
     folders: Annotated[tuple[ChosenFolder, ...], Meta(max_length=10_000)] = ()
+    typed_digest: Annotated[bytes, Since(3)] = b""
 
     def unpack_excluded(self) -> tuple[Excluded, ...]:
         """Return the excluded files."""

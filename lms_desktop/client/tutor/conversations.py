@@ -25,6 +25,7 @@ from lms_desktop.client.tutor.exchanges import (
 )
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
+from lms_desktop.locales import printout_language
 from lms_desktop.protocol.local import GetCommand, GetEnvelope
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import list_assignments
@@ -141,35 +142,32 @@ async def export_conversation(session: Session, *, conversation: bytes, destinat
         InvalidInputError: The conversation is not available to the user.
         FileWriteError: The file could not be written.
     """
-    return await write_transcript(await _build_transcript(session, conversation), destination)
+    data = await _render_conversation(session, conversation, as_text=destination.suffix.casefold() == ".txt")
+    return await asyncio.to_thread(printouts.write_file, destination, data)
 
 
 async def render_conversation_pdf(session: Session, *, conversation: bytes) -> bytes:
     """Render a conversation as a PDF for printing. Fails as `load_conversation` does."""
-    return await printouts.render_transcript_pdf(await _build_transcript(session, conversation))
+    return await _render_conversation(session, conversation, as_text=False)
 
 
-async def _build_transcript(session: Session, conversation: bytes) -> printouts.Transcript:
+async def _render_conversation(session: Session, conversation: bytes, *, as_text: bool) -> bytes:
     loaded = await load_conversation(session, conversation=conversation)
+    course = await get_course(session, loaded.first_exchange.course)
+    with printout_language(course.locale, session.school_locale):
+        transcript = _build_transcript(session, loaded)
+        if as_text:
+            return printouts.render_transcript_text(transcript)
+        return await printouts.render_transcript_pdf(transcript)
+
+
+def _build_transcript(session: Session, loaded: Conversation) -> printouts.Transcript:
     subject = loaded.course_title + (f": {loaded.assignment_title}" if loaded.assignment_title else "")
     return printouts.Transcript(
         _("Conversation with the tutor"),
         ((_("School"), session.school), (_("Course"), subject), (_("Asked by"), loaded.first_exchange.name)),
         tuple(to_transcript_entries(loaded.exchanges, session.zone)),
     )
-
-
-async def write_transcript(transcript: printouts.Transcript, destination: Path) -> Path:
-    """Write a transcript as plain text if `destination` ends in .txt, and otherwise as a PDF.
-
-    Raises:
-        FileWriteError: The file could not be written.
-    """
-    if destination.suffix.casefold() == ".txt":
-        data = printouts.render_transcript_text(transcript)
-    else:
-        data = await printouts.render_transcript_pdf(transcript)
-    return await asyncio.to_thread(printouts.write_file, destination, data)
 
 
 def to_transcript_entries(exchanges: Iterable[Exchange], zone: str) -> list[printouts.TranscriptEntry]:

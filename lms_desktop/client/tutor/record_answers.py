@@ -367,6 +367,8 @@ def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails)
         return [_("You first posted on {date} at {time}.").format(**state.format_time(posted))]
     if not state.row.content.expects_work:
         return [details.deadline.late_policy_text()]
+    if details.deadline.status.is_shared:
+        return [_("Submitted by a partner.")]
     if details.versions:
         return [_("You unsubmitted your work, so nothing is submitted now.")]
     return [_("You have not submitted it yet.")]

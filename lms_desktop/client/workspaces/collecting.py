@@ -67,7 +67,7 @@ async def preview_collection(
         state = _with_answer(await asyncio.to_thread(merge_all, states, now), answer)
         is_complete = is_complete and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
-        if states or state.files or row.current_version:
+        if states or state.files or row.current_submission:
             reason = _skip_reason(grading_list, row, files, state.time, now)
         else:
             reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
@@ -104,6 +104,8 @@ def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
 def _skip_reason(
     grading_list: GradingList, row: GradingRow, files: Sequence[WorkspaceFile], saved_at: int, now: int
 ) -> str:
+    if row.is_shared:  # Collecting leftover notes would replace the work that staff confirmed.
+        return _("Already submitted")
     if (current := row.current_version) is not None:
         submitted = {(file.name, file.sha256) for file in grading_list.files.get(current.submission, ())}
         is_same = submitted == {(file.entry.name, file.entry.sha256) for file in files}

@@ -14,7 +14,8 @@ from pypdf import PdfReader
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files import printouts
-from lms_desktop.i18n import set_language
+from lms_desktop.i18n import current_language, format_decimal, set_language
+from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.wordlist import words_as_digits
@@ -177,3 +178,34 @@ def test_a_name_without_a_font_is_reported_and_still_gets_its_code(tmp_path: Pat
     (page,) = _pages(tmp_path, _invitation_for(name))
     assert CODE in page
     assert "no font on this computer" in page
+
+
+def test_invitations_and_the_kit_are_in_the_schools_language(tmp_path: Path) -> None:
+    french = get_locale("fr_SN")
+    invitation = printouts.render_invitations([replace(INVITATION, locale=french)])
+    assert "Votre" in _pages(tmp_path, asyncio.run(invitation))[0]
+    kit = printouts.RecoveryKitText("Lycée", "ab12cd", "Ada", "ada", "2026-01-02", "AAAAA", french)
+    assert "récupération" in _pages(tmp_path, asyncio.run(printouts.render_recovery_kit(kit)))[0]
+
+
+@pytest.mark.parametrize(
+    ("course", "school", "expected"),
+    [("es_MX", "fr_FR", ("es", "7.5")), ("de_DE", "fr_FR", ("fr", "7,5")), ("sw_KE", "", ("en", "7.5"))],
+)
+def test_the_first_translated_language_applies(course: str, school: str, expected: tuple[str, str]) -> None:
+    with printout_language(get_locale(course), get_locale(school)):
+        assert (current_language(), format_decimal(7.5)) == expected
+
+
+def test_other_tasks_keep_the_interface_language_during_a_printout() -> None:
+    async def printing() -> str:
+        with printout_language(get_locale("ar_EG")):
+            return await asyncio.to_thread(current_language)
+
+    async def browsing() -> str:
+        return current_language()
+
+    async def both() -> list[str]:
+        return list(await asyncio.gather(printing(), browsing()))
+
+    assert asyncio.run(both()) == ["ar", "en"]

@@ -16,7 +16,7 @@ from lms_desktop.assessment.grading_scheme import (
     TermWeight,
 )
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.courses.terms import shift_scheme_terms
+from lms_desktop.client.courses.calendar_shift import CalendarShift
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.gradebook.explanation import explain_items, explain_total
@@ -231,6 +231,6 @@ def test_a_copy_moves_chosen_terms_and_weights_or_asks_again() -> None:
 
     old = scheme(SPRING.id, *WEIGHTS)
     moved = TermWeight(NEXT_AUTUMN.id, 4000), TermWeight(NEXT_SPRING.id, 6000)
-    assert shift_scheme_terms(old, ALL_TERMS, 7) == old
-    assert shift_scheme_terms(old, ALL_TERMS, 364) == scheme(NEXT_SPRING.id, *moved)
-    assert shift_scheme_terms(old, ALL_TERMS[:3], 364) == scheme(None)
+    assert CalendarShift(7, ALL_TERMS).shift_scheme(old) == old
+    assert CalendarShift(364, ALL_TERMS).shift_scheme(old) == scheme(NEXT_SPRING.id, *moved)
+    assert CalendarShift(364, ALL_TERMS[:3]).shift_scheme(old) == scheme(None)

@@ -74,7 +74,7 @@ def safe_ones(*machines: MachineInfo) -> list[int]:
 @pytest.mark.parametrize(
     ("count", "voters", "offline", "expected"),
     [
-        (1, 1, 0, []),
+        (1, 1, 0, [0]),
         (2, 1, 0, [1]),
         (2, 2, 0, []),
         (4, 3, 1, [3]),
@@ -96,3 +96,8 @@ def test_the_last_online_computer_with_every_file_must_stay_on() -> None:
     assert safe_ones(first, *copying, replace(fourth, online=False)) == [1, 2]
     assert safe_ones(first, *copying, fourth) == [0, 1, 2, 3]
     assert safe_ones(replace(first, has_all_files=False), *copying) == [], "each may have an only copy"
+
+
+def test_the_only_computer_of_a_school_may_be_shut_down() -> None:
+    only = replace(machine("PC-01"), role="leader", storage_node=True)
+    assert check_machine_shutdown(only, MachinesOverview((only,), (), STATUS)).safe

@@ -4,6 +4,7 @@ import io
 import tempfile
 import zipfile
 from collections.abc import Sequence
+from datetime import date
 from pathlib import Path
 
 import openpyxl
@@ -13,12 +14,20 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.roster.columns import RosterField, remember_mapping, suggest_mapping
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan, plan_import
-from lms_desktop.client.people.roster.files import MAX_ROWS, RosterTable, read_tables
+from lms_desktop.client.people.roster.files import (
+    MAX_ROWS,
+    RosterTable,
+    read_tables,
+    recall_headings,
+    select_year,
+)
 from lms_desktop.client.people.roster.matching import UsernameSource, identifier_hash
 from lms_desktop.client.people.roster.rows import read_entries
+from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow
 from lms_desktop.school.people.people import AccountRow, Role
+from lms_desktop.school.years import SchoolYear
 
 CLUSTER = bytes(32)
 
@@ -38,7 +47,7 @@ def _account(
 
 
 def _plan(data: str | bytes, *accounts: AccountRow, cohorts: Sequence[CohortRow] = ()) -> RosterPlan:
-    return plan_import(_table(data), RosterOptions(), CLUSTER, accounts, cohorts)
+    return plan_import(_table(data), RosterOptions(), CLUSTER, accounts, YearClasses(cohorts))
 
 
 def _people(text: str, *, encoding: str = "utf-8") -> list[tuple[int, str, str]]:
@@ -329,7 +338,11 @@ def test_uncertain_match_follows_the_answer_and_is_asked_once() -> None:
     garcia, cohorts = _account(1, "Maria Garcia", "mariag"), [CohortRow(1, "8B", (1,), ())]
     undecided, same, different = (
         plan_import(
-            _table(text), RosterOptions(Role.STUDENT, same_person=answers), CLUSTER, [garcia], cohorts
+            _table(text),
+            RosterOptions(Role.STUDENT, same_person=answers),
+            CLUSTER,
+            [garcia],
+            YearClasses(cohorts),
         )
         for answers in ({}, {(2, 1): True}, {(2, 1): False})
     )
@@ -416,3 +429,160 @@ def test_names_in_other_scripts_get_their_student_number_or_an_unused_one() -> N
         ("9003", UsernameSource.SERIAL_NUMBER),
         ("ann.lee", UsernameSource.NAME_OR_EMAIL),
     ]
+
+
+TWO_YEARS = {
+    "academicSessions": "sourcedId,startDate,endDate\ny1,2000-09-01,2001-06-30\ny2,2001-09-01,2002-06-30",
+    "users": "sourcedId,givenName,familyName,role\nu1,Mia,L,student\nu2,Old,Boy,student",
+    "classes": "sourcedId,title,termSourcedIds\nc1,7A,y1\nc2,8A,y2\nc3,8A,y1",
+    "enrollments": "classSourcedId,userSourcedId\nc1,u1\nc2,u1\nc3,u2",
+}
+
+
+def test_oneroster_gives_a_school_without_years_the_classes_of_one_year() -> None:
+    assert [(new.person.name, new.classes) for new in _plan(_zip(**TWO_YEARS)).new] == [("Mia L", ("8A",))]
+
+
+def test_oneroster_user_without_a_role_is_never_taken_for_a_student() -> None:
+    users = "sourcedId,givenName,agentSourcedIds\nu1,Mia,u2\nu2,Mum,u1\nu3,Dad,\nu4,Aunt,\nu5,Unknown,"
+    export = _zip(
+        users=users,
+        roles="userSourcedId,role,endDate\nu1,student,\nu4,guardian,2001-01-01",
+        relationships="userSourcedId,relationshipUserSourcedId\nu1,u3",
+    )
+    plan = _plan(export)
+    assert [new.person.name for new in plan.new] == ["Mia"]
+    assert [row.name for row in plan.skipped] == ["Unknown"]
+    assert _plan(users).new == []
+
+
+def test_blank_class_cell_is_a_departure_that_needs_confirmation() -> None:
+    accounts = [_account(1, "Mia", "mia"), _account(2, "Bo", "bo")]
+    plan = _plan(
+        "name,login,class\nMia,mia,\nBo,bo,8B", *accounts, cohorts=[CohortRow(1, "8B", (1, 2), (9,))]
+    )
+    assert plan.changed == []
+    assert [(each.account.name, each.leaves, each.deactivate) for each in plan.departed] == [
+        ("Mia", ("8B",), False)
+    ]
+
+
+def test_name_alone_does_not_match_a_student_of_a_class_that_the_file_omits() -> None:
+    john = _account(1, "John Otieno", "john")
+    plan = _plan("name,class\nJohn Otieno,7A", john, cohorts=[CohortRow(1, "12A", (1,), ())])
+    assert plan.changed == []
+    assert [match.account for match in plan.unconfirmed] == [john]
+
+
+def test_oneroster_gives_the_classes_of_the_chosen_year() -> None:
+    def classes(start: int) -> list[str]:
+        year = SchoolYear(1, "Chosen", date(start, 6, 25).toordinal(), date(start + 1, 6, 1).toordinal())
+        table = select_year(_table(_zip(**TWO_YEARS)), year, date(2001, 5, 1))
+        return [cells[-1].strip() for _line, cells in table.rows]
+
+    assert classes(2000) == ["7A", "8A"]
+    assert classes(2001) == ["8A"]
+    with pytest.raises(ClientError, match="no classes for Chosen"):
+        classes(2002)
+
+
+def _plan_next_year(text: str) -> RosterPlan:
+    """The rollover has moved Ben to 8A, and John is a leaver who can still sign in."""
+    year = YearClasses(
+        [CohortRow(1, "7A", (), (8,)), CohortRow(2, "8A", (1,), (9,))],
+        has_started=False,
+        can_deactivate=False,
+        tentative={1: frozenset(["8A"])},
+        continuing=frozenset(["Choir"]),
+        earlier_members=frozenset([1, 2]),
+        promoted=frozenset([1, 2]),
+    )
+    accounts = [_account(1, "Ben", "ben", sis="1"), _account(2, "John", "john")]
+    return plan_import(_table(text), RosterOptions(Role.STUDENT), CLUSTER, accounts, year)
+
+
+@pytest.mark.parametrize("row", ["John,,7A", "John,john,7A", "John,,", "Ben,,7A"])
+def test_row_without_an_id_that_contradicts_the_rollover_is_uncertain(row: str) -> None:
+    plan = _plan_next_year(f"name,login,class\n{row}")
+    assert len(plan.unconfirmed) == 1
+    assert plan.existing == []
+
+
+@pytest.mark.parametrize(("title", "leaves"), [("7A", ("8A",)), ("Choir", ())])
+def test_sheet_of_one_class_replaces_the_class_that_the_rollover_chose(
+    title: str, leaves: tuple[str, ...]
+) -> None:
+    (change,) = _plan_next_year(f"name,student id,class\nBen,1,{title}").changed
+    assert (change.joins, change.leaves) == ((title,), leaves)
+
+
+def test_roster_of_a_year_in_preparation_deactivates_nobody() -> None:
+    (leaver,) = _plan_next_year("name,class\nDev,8A").departed
+    assert not leaver.deactivate
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Ann Lee",
+        "Ann Lee\nBo Chan",
+        "Ann,Last\nBo,Chan",
+        "Ine\nBo",
+        "Ann Lee,Student\nJo Lee,Parent\nBo Chan,Student",
+        "Ann Lee,Student,Active\nJo Lee,Parent,Pending\nBo Chan,Student,Active",
+        "Jo Lee,Parent,Active\nAnn Lee,Student,Active\nAl Lee,Parent,Pending\nBo Chan,Student,Active",
+        "Ann Lee,student\nBo Chan,teacher",
+        "Ann Lee,teacher,active\nBo Chan,student,active\nCy Roy,student,inactive",
+    ],
+)
+def test_a_student_is_never_taken_for_a_heading(text: str) -> None:
+    entries = read_entries(_table(text), {RosterField.NAME: (0,)})
+    assert [entry.name for entry in entries] == [line.split(",")[0] for line in text.splitlines()]
+
+
+def test_a_role_is_not_taken_for_a_remembered_heading() -> None:
+    remembered = {"learner": "name"}
+    assert not recall_headings(_table("Ann Lee,Learner\nBo Chan,Learner"), remembered).has_headings
+    assert recall_headings(_table("Learner\nAnn Lee\nLearner\nBo Chan"), remembered).has_headings
+
+
+def test_the_user_can_say_whether_the_first_row_has_headings() -> None:
+    table = _table("Who\nAnn Lee")
+    declared = table.with_headings(True)
+    assert declared.headings == ("Who",)
+    assert declared.rows == ((2, ["Ann Lee"]),)
+    assert declared.with_headings(False).rows == table.rows
+
+
+def test_rows_above_supposed_headings_are_reported_and_can_be_brought_back() -> None:
+    text = "Ann,Lee\nBo,Chan\nIne,Last\nCy,Roy"
+    entries = read_entries(_table(text).with_headings(False), {RosterField.NAME: (0,)})
+    assert [entry.name for entry in entries] == ["Ann", "Bo", "Ine", "Cy"]
+    (warning,) = _plan(text).warnings
+    assert "Row 3" in warning
+    assert "Ann Lee, Bo Chan" in warning
+
+
+def test_a_student_who_was_sorted_above_the_headings_is_not_a_leaver() -> None:
+    accounts = [_account(1, "Ann", "ann"), _account(2, "Zoe", "zoe")]
+    plan = _plan("Ann,7A\nName,Class\nZoe,7A", *accounts, cohorts=[CohortRow(1, "7A", (1, 2), ())])
+    assert plan.departed == []
+
+
+def test_a_new_student_without_a_class_is_reported_if_others_have_one() -> None:
+    (warning,) = _plan("name,class,role\nAnn,7A,student\nBo,,student\nCy,,teacher").warnings
+    assert warning.endswith("no class: Bo.")
+    assert _plan("name\nAnn\nBo").warnings == []
+
+
+@pytest.mark.parametrize(
+    ("row", "is_asked"),
+    [("John,,7A", True), ("John,,7A|Choir", True), ("John,john,7A", False), ("John,,8A", False)],
+)
+def test_regrouping_asks_before_a_name_alone_moves_a_student(row: str, is_asked: bool) -> None:
+    john = _account(1, "John", "john")
+    year = YearClasses([CohortRow(1, "8A", (1,), ()), CohortRow(2, "Choir", (1,), ())])
+    table = _table(f"name,login,class\n{row}\nAnn,,8A")
+    plan = plan_import(table, RosterOptions(Role.STUDENT, regroups=True), CLUSTER, [john], year)
+    assert bool(plan.unconfirmed) == is_asked
+    assert (john in plan.existing) != is_asked

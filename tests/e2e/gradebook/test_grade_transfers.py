@@ -11,7 +11,6 @@ import pytest
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.cohorts import year_end
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing, grade_transfers, settings
@@ -31,8 +30,10 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.gradebook.grade_transfers import GradeOffer, TransferMapping, TransferOffer
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
@@ -341,7 +342,7 @@ def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_pat
     async def prepare() -> Classroom:
         new = await move_mia(classroom)
         await offer(classroom, new)
-        await year_end.end_year(classroom.admin, courses=[classroom.course])
+        await classroom.admin.send(YearEnd((classroom.course,), True), label="")
         await back_up(classroom.admin, share)
         return new
 
@@ -360,7 +361,7 @@ def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_pat
         transfer = await opened(ines)
         await grade_transfers.accept_offer(ines, transfer, in_order(transfer))
         assert await percents(new, ines) == [7200]
-        assert await year_end.is_awaiting_roster(ines)
+        assert (await ines.query(get_school))[0].awaits_roster
 
     with closing(machine):
         asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))

@@ -9,12 +9,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import GradingScheme, Holiday, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import copy, course
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_late_policy, load_scheme
 from lms_desktop.client.courses.submission_list import describe_due_date_change, load_submission_list
+from lms_desktop.client.courses.years import load_years, save_calendar
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.change_history import load_change_history
@@ -41,6 +42,7 @@ from tests.support.exams import open_exam
 from tests.support.gradebook import edit, load, percents, release, set_scheme
 from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
+from tests.support.terms import define_terms
 
 OLD = GradingScheme(late=LatePolicy(2000))
 NEW = GradingScheme(late=LatePolicy(2000, excuses_granted_time=True))
@@ -244,5 +246,24 @@ def test_new_and_copied_courses_follow_the_clock_and_excuse_granted_time(sitting
             assert (await load_scheme(staff, copied)).late == replace(
                 late, zone=staff.zone, excuses_granted_time=True
             )
+
+    asyncio.run(scenario())
+
+
+def test_school_holidays_count_as_late_days_unless_the_course_skips_them(sitting: Sitting) -> None:
+    async def scenario() -> None:
+        room = sitting.room
+        await define_terms(room.admin)
+        (year,) = await load_years(room.admin)
+        holiday = Holiday(year.first, year.first + 100)
+        await save_calendar(room.admin, [replace(year, holidays=(holiday,))], loaded=[year])
+        late = LatePolicy(2000, zone=room.admin.zone)
+        await sitting.publish(GradingScheme(late=late), due_in_minutes=10)
+        await sitting.submit(await sitting.start(), after_minutes=30)
+        await sitting.grade()
+        assert await sitting.total() == 8000
+        await set_scheme(room, GradingScheme(late=replace(late, skips_school_holidays=True)))
+        assert await sitting.total() == 10_000
+        assert (await load_late_policy(room.students[0], room.course)).holidays == (holiday,)
 
     asyncio.run(scenario())

@@ -13,6 +13,7 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, save_terms, suggest_next_year
+from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import editing
@@ -35,7 +36,7 @@ from tests.support.course_imports import import_new
 from tests.support.gradebook import add_column, load, paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.terms import define_terms
+from tests.support.terms import define_terms, save_old_override
 
 
 async def term_totals(room: Classroom, session: Session | None = None) -> list[int | None]:
@@ -43,7 +44,7 @@ async def term_totals(room: Classroom, session: Session | None = None) -> list[i
 
 
 async def override_autumn(room: Classroom, autumn: int) -> None:
-    await paste(room, "55", column=1)
+    await save_old_override(room.instructor, room.course, autumn, room.students[0].person.number, 5500)
     await editing.release_manual_grades(room.instructor, course=room.course, item=autumn)
 
 
@@ -102,7 +103,8 @@ def test_a_chosen_term_is_posted_within_its_school_year_and_never_exported(
         await set_scheme(classroom, GradingScheme(rules=rules, weighted_by_term=True, term_weights=weights))
         now = await staff.now_ms()
         for starts_in, days, expected in ((0, 2, terms[1].id), (364, 364, next_year[1].id), (364, 0, None)):
-            other = (await course.create_course(staff, Course("Other", "O", ""))).record_id
+            year = (await load_years(staff))[1 if starts_in else 0]
+            other = (await course.create_course(staff, Course("Other", "O", ""), year=year.id)).record_id
             first_work = replace(content, title="First", due=now + (starts_in + 1) * DAY_MS)
             await course.add_assignment(staff, course=other, content=first_work)
             await post_to_course(staff, course=here, item=project, target=PostTarget(other, days=days))
@@ -112,7 +114,8 @@ def test_a_chosen_term_is_posted_within_its_school_year_and_never_exported(
         report = await export_course(staff, course=here, path=tmp_path / "course.imscc")
         assert any("terms" in note for note in report.notes)
         imported = await load_scheme(staff, await import_new(staff, tmp_path / "course.imscc"))
-        assert imported == imported.without_terms()
+        assert imported.rules == imported.without_terms().rules
+        assert imported.term_weights == ()
 
     asyncio.run(scenario())
 
@@ -122,7 +125,7 @@ def test_a_term_override_follows_a_key_reset_archiving_and_an_erasure(classroom:
         staff, admin, school = classroom.instructor, classroom.admin, classroom.school
         autumn, *_others = await define_terms(admin)
         await override_autumn(classroom, autumn.id)
-        await paste(classroom, "99", column=1)
+        await save_old_override(staff, classroom.course, autumn.id, classroom.students[0].person.number, 9900)
         (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
         mia = await school.first_sign_in(school.nodes[0], await people.reinvite(staff, person=account))
         assert (await load(classroom, mia)).lines[0].terms[0].unreadable

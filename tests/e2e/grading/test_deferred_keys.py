@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.cohorts.year_end import end_year
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.errors import DeferredKeyError
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -26,6 +25,7 @@ from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.paper.scripts import Script
@@ -73,7 +73,7 @@ async def test_she_gets_what_was_released_even_after_the_years_end(
     await release_grade(staff, essay, zuri.id)
     await save_grade_draft(staff, assignment=essay, row=await her_row(classroom), points=1, feedback="")
     await return_quiz(staff, classroom.course, zuri.id)
-    await end_year(classroom.admin, courses=[classroom.course])
+    await classroom.admin.send(YearEnd((classroom.course,), True), label="")
 
     student = await redeem(classroom, zuri.invitation)
     assert await list_pending_rewraps(student)

@@ -12,7 +12,6 @@ from PySide6.QtWidgets import (
     QAbstractItemView,
     QApplication,
     QCheckBox,
-    QDateTimeEdit,
     QLabel,
     QLineEdit,
     QPlainTextEdit,
@@ -86,20 +85,11 @@ class KeyboardDriver(GuiDriver):
         key = "shift+Tab" if widget is not None and _is_closer_backwards(widget) else "Tab"
         for _press in range(MAX_TAB_PRESSES):
             before = QApplication.focusWidget()
-            if isinstance(before, QDateTimeEdit):
-                await self._leave_section(before, key)
-            else:
-                await self.press(key)
-                await _wait_for_focus_change(before)
+            await self.press(key)
+            await _wait_for_focus_change(before)
             if has_arrived():
                 return
         raise AssertionError(f"{description} was not reached after {MAX_TAB_PRESSES} presses of {key}")
-
-    async def _leave_section(self, field: QDateTimeEdit, key: str) -> None:
-        """Tab visits each part of a date before it leaves the field."""
-        section = field.currentSectionIndex()
-        await self.press(key)
-        await eventually(lambda: field.currentSectionIndex() != section or not field.hasFocus())
 
     async def press_button(self, name: str) -> None:
         """Press a button with its mnemonic, or by focusing it and pressing Space."""

@@ -292,7 +292,8 @@ class KeyboardScenario:
         await omar.press_button("invitations.ok")
         await omar.enter_file_path(self.folder / "invitation.pdf")
         await eventually((self.folder / "invitation.pdf").exists, "the invitation PDF")
-        await omar.press_button("invitations.cancel")
+        await eventually(lambda: not omar.active_widgets("invitations.table"), "the dialog to close")
+        await omar.settle()
         keystrokes = omar.keystrokes
         await omar.sign_out_and_close()
 
@@ -320,7 +321,6 @@ class KeyboardScenario:
         await ines.set_text("backup.folder", str(folder))
         await ines.press_button("backup.save")
         await ines.settle()
-        await ines.press_button("backup.now")
         await eventually(lambda: ines.page.table.rows.rows, "the backup made")
         await ines.settle()
         ines.screenshot(self.folder / "backup-made.png")

@@ -97,7 +97,7 @@ class SubmitAndGradeScenario:
         await omar.click("material_dialog.ok")
         await omar.wait_for_text("How fast is it?")
         await omar.settle()
-        await omar.click("course.add_section")
+        await omar.click_menu_item("course.add", "Section")
         await omar.fill("section_dialog.title", "Week 1")
         await omar.click("section_dialog.ok")
         await eventually(lambda: omar.page.plan.items[-1].title == "Week 1", "the section")
@@ -229,7 +229,7 @@ class SubmitAndGradeScenario:
 
         mia = self.open_on("B")
         await mia.sign_in("mia")
-        assert "New feedback" not in mia.texts(), "drafts must be hidden"
+        assert "Feedback on" not in mia.texts(), "drafts must be hidden"
         await omar.activate()
         await omar.click("grading.release")
         await omar.wait_for_text("3 will be released now, 0 skipped.")

@@ -14,6 +14,7 @@ from lms_desktop.school.courses.materials import Material
 from tests.e2e.links.checks import MB, assert_stored, submit_durably, wait_for_traffic
 from tests.support.async_tests import async_test
 from tests.support.course_items import add_material
+from tests.support.link_delay import delayed
 from tests.support.network import DOWN, Shape
 from tests.support.polling import eventually
 from tests.support.two_rooms import Computer, TwoRoomSchool, read_material, two_room_school
@@ -114,3 +115,11 @@ async def test_work_arrives_when_the_leader_is_behind_the_slow_link(tmp_path: Pa
 
         # Lost heartbeats may move the leadership to the office, where it then stays.
         assert await school.term() == term or (await school.leader()).name in "BC"
+
+
+@pytest.mark.parametrize("guest", [True, False])
+@async_test
+async def test_computer_joins_at_a_round_trip_of_800_ms(tmp_path: Path, guest: bool) -> None:
+    async with two_room_school(tmp_path) as school:
+        with delayed(school.network.uplink, 800):
+            await assert_in_step(school, await school.boot("P", guest=guest))

@@ -296,6 +296,10 @@ class Simulation:
         ledger = self.ledger
         course_id = target.course_id
         holders = ledger.holders(ledger.instructors[course_id])
+        if not ledger.accounts[student].is_active:
+            # A former student is in no group, register or grading list, but can still get declared records.
+            write = write_bank_comment if student == GROUPED_STUDENT else write_extra_time
+            kind = next(each for each in RECORD_KINDS if each.write is write)
         kind = kind if holders else SUBMISSION
         author = student if kind.student_writes else holders[0]
         if author not in ledger.working:

@@ -151,7 +151,7 @@ def test_submission_history_is_listed_and_exported(classroom: Classroom, tmp_pat
         assert [entry.row.is_current for entry in loaded.entries[:2]] == [True, False]
         assert loaded.entries[0].details is not None
         assert [file.name for file in loaded.entries[0].details.files] == [second.name]
-        assert loaded.courses == ((classroom.course, "Testing"),)
+        assert {entry.row.course_title for entry in loaded.entries} == {"Testing"}
         await submit_file(classroom.students[0], assignment, first)
         others = await my_submissions.load_submission_history(classroom.students[0])
         assert not {entry.row.submission for entry in others.entries} & {

@@ -27,11 +27,20 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.audit.retention import set_retention
-from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.class_teachers import set_class_teachers, set_records_keeper
+from lms_desktop.client.cohorts import cohorts
+from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
+from lms_desktop.client.courses.years import (
+    finish_year,
+    load_years,
+    new_year,
+    save_calendar,
+    set_course_years,
+)
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
@@ -61,12 +70,19 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.records import save_record
+from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.class_cards import set_subject_expected
+from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.issuing import correct_grade, load_term_sheet, set_coefficient
 from lms_desktop.client.report_cards.own_cards import load_own_cards, mark_card_seen
+from lms_desktop.client.rollover.course_setup import set_up_courses
+from lms_desktop.client.rollover.planning import RolloverChoices
+from lms_desktop.client.rollover.starting import preview_rollover, start_next_year
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
+from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -85,6 +101,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, S
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.grade_transfers import GradeOffer
 from lms_desktop.school.gradebook.gradebook import (
@@ -99,7 +116,10 @@ from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, Sch
 from lms_desktop.school.machines.machines import MachineRegistration, list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.recovery_kit import get_kit
+from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
+from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
+from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
@@ -123,6 +143,7 @@ from tests.support.discussions import topic_content
 from tests.support.exams import EXAM, write_essay
 from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.orphans import abandoned_history
+from tests.support.partners import submit_pair_work
 from tests.support.piles import RUN, add_scans, print_copies, read_as
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
@@ -244,7 +265,8 @@ class Story:
             await admin.send(RulesUpgrade(1), label="Rejected")
         await self.mia.send(AppearanceSet("dark", 125), label="Appearance")
         await end_lesson(self.staff, course=self.course)
-        cohort = await cohorts.save_cohort(admin, title="10A", added=[self.mia.person.number])
+        cohort = await cohorts.save_cohort(admin, title="10A")
+        await cohorts.save_cohort(admin, title="10A", cohort=cohort, added=[self.mia.person.number])
         await cohorts.link_cohort(self.staff, course=self.course, cohort=cohort)
         await cohorts.delete_cohort(admin, cohort=await cohorts.save_cohort(admin, title="10B"))
         await set_staff(
@@ -266,7 +288,13 @@ class Story:
         term = new_term("This year", "Term 1", today - month, today + month)
         following = new_term("This year", "Term 2", today + 2 * month, today + 3 * month)
         await save_terms(self.admin, [term, following])
+        await save_terms(self.admin, [replace(following, name="Second term")], loaded=[following])
         self._term = term.id
+        (year,) = await load_years(self.admin)
+        await set_course_years(self.staff, course=self.course, years=[year.id])
+        last_year = new_year("Last year", today - 13 * month, today - 3 * month)
+        await save_calendar(self.admin, [last_year])
+        await finish_year(self.admin, last_year.id)
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course
@@ -340,8 +368,17 @@ class Story:
         assert arrival is not None
         (self.documents / "arrival.lms").write_bytes(encode(arrival))
         await self._accept_held_work(now)
+        await self._work_in_a_pair()
         reading = replace(self._assignment("Reading"), due=now - DAY, submission_type=SubmissionType.NONE)
         await course.add_assignment(self.staff, course=self.course, content=reading)
+
+    async def _work_in_a_pair(self) -> None:
+        folder = self.file("poster.txt").parent
+        work = await submit_pair_work(self.staff, self.course, self.mia, self.yusuf.person.number, folder)
+        await name_partner(self.mia, assignment=work.assignment, student=work.partner)
+        await work.confirm()
+        await work.grade(work.submitter, 800)
+        await work.release()
 
     async def _accept_held_work(self, now: int) -> None:
         content = replace(self._assignment("Closed"), opens=now - 2 * DAY, due=now - DAY, closes=now - DAY)
@@ -702,8 +739,20 @@ class Story:
 
     async def _sign_report_cards(self) -> None:
         group = self.ids["tutor group"] = await add_tutor_group(self.admin, self.staff, [self.mia], "Form 10")
+        (teacher,) = await self.admin.query(list_class_teachers)
+        await set_class_teachers(self.admin, cohort=teacher.cohort, teachers=[teacher.person])
+        await set_records_keeper(self.admin, person=teacher.person)
+        (member,) = await load_dated_members(self.admin, teacher.cohort)
+        joined = member.days[0][0] - timedelta(days=7)
+        await correct_dates(self.admin, owner=teacher.cohort, student=member.student, days=[(joined, None)])
         term, _following = await load_terms(self.staff)
+        await save_card_style(self.admin, CardStyle(scale=CardScale.TWENTY, uses_coefficients=True))
+        await set_coefficient(self.staff, course=self.course, coefficient=200)
         await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
+        await close_terms(self.admin, [term])
+        sheet = await load_term_sheet(self.staff, course=self.course, term=term)
+        (issued,) = (line for line in sheet.lines if line.latest)
+        await correct_grade(self.staff, sheet, issued, reason="Resit", grade="17")
         await set_subject_expected(self.staff, course=group, subject=self.course, is_expected=False)
         await release_all(self.staff, group, term, {self.mia: "A good term."})
         await mark_card_seen(self.mia, term.id)
@@ -734,7 +783,7 @@ class Story:
         await grade_transfers.offer_grades(staff, course=here, student=yusuf, target=following)
         transfer = await grade_transfers.open_offer(staff, (await grade_transfers.list_offers(staff))[0])
         await grade_transfers.accept_offer(staff, transfer, transfer.mapping)
-        await year_end.end_year(admin, courses=[following])
+        await admin.send(YearEnd((following,), True), label="")
         await course.archive_course(staff, course=following, archived=False)
         await course.unenrol(staff, course=here, student=zofia)
         await set_retention(admin, 24)
@@ -742,6 +791,12 @@ class Story:
         content = await erasure.find_personal_content(admin, person=zofia)
         await erasure.erase(admin, entries=content.own, reason="Left", person=zofia)
         await erasure.erase_names(admin, person=zofia, entries=content.names, reason="Left")
+        (erased,) = await admin.query(list_unchecked_erasures)
+        await admin.send(RosterCheck(erased.position), label="")
+        planned = [each.old.course for each in (await preview_rollover(admin)).courses]
+        choices = RolloverChoices(teachers={each: () for each in planned if each != following}, finish=False)
+        await start_next_year(admin, await preview_rollover(admin, choices))
+        assert await set_up_courses(staff) == []
         book = await load_gradebook(staff, course=here)
         (self.documents / "report.pdf").write_bytes(await reports.create_report(staff, book, book.lines[0]))
 

@@ -53,6 +53,7 @@ class ItemPart(Enum):
         N_("Students submit"),
         ("submission_type", "required_files", "required_files_only", "max_bytes"),
     )
+    PARTNERS = N_("Allow partners"), ("allows_partners",)
     TOPIC_MODE = N_("Visibility of posts"), ("topic_mode",)
     RUBRIC = N_("Rubric"), ("criteria",)
     TESTS = N_("Python tests"), ("suite",)

@@ -1,12 +1,15 @@
 """Compare a roster with the school to find new, changed and departed people. Nothing is written."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from textwrap import shorten
 
 from msgspec import structs
 
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.names import sort_name, surname_of
 from lms_desktop.client.people.people import ROLE_LABELS, NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
@@ -18,9 +21,13 @@ from lms_desktop.client.people.roster.matching import (
     identifier_hash,
 )
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
+from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
 from lms_desktop.school.people.people import AccountRow, PersonRename, Role
+
+_NAMES_SHOWN = 3
+_ROW_WIDTH = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,16 +37,22 @@ class RosterOptions:
     Attributes:
         default_role: For new people whose row has no role.
         mapping: None uses the suggested one.
+        keeps_ids: Store students' IDs in readable form. `preview_table` takes it from the card settings.
         extra_class: A class for everyone in the file.
         same_person: The answers to uncertain matches, by `UncertainMatch.key`.
-        new_year: The file's students replace those of every class, even of classes that it does not mention.
+        year: The ID of the school year whose classes the roster fills, or 0 for the current one.
+        regroups: The user confirms that whole classes change during the year.
+        erasures_checked: The user confirms that the rosters no longer list anyone who has been erased.
     """
 
     default_role: Role | None = None
     mapping: ColumnMapping | None = None
     extra_class: str = ""
     same_person: Mapping[tuple[int, int], bool] = field(default_factory=dict)
-    new_year: bool = False
+    year: int = 0
+    regroups: bool = False
+    erasures_checked: bool = False
+    keeps_ids: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +94,9 @@ class AccountChange:
 class Leaver:
     """Someone whom the roster marks as inactive, or omits although it covers one of their classes.
 
-    `deactivate` is false for administrators, and for omitted people who are still in another class.
+    A listed student who would lose her courses also counts, because a blank or mistyped cell causes that.
+    `deactivate` is false for her, for administrators, for omitted people who are still in another class, and
+    while the roster's year is only being prepared.
     """
 
     account: AccountRow
@@ -91,7 +106,16 @@ class Leaver:
 
 @dataclass(slots=True)
 class RosterPlan:
-    """What importing a roster would change. If `new_year` is set, the import also completes the year end."""
+    """What importing a roster would change.
+
+    Attributes:
+        year: The ID of the school year whose classes change, or 0 if the school has none.
+        confirmed: Students' IDs with their tentative classes that the roster confirms.
+        replaced_classes: Classes with courses in which most students would be replaced by others, as happens
+            when next year's roster is imported into this year.
+        unchecked_erasure: The log index of the latest erasure that a new row might undo, or 0.
+        warnings: What the user should check, although it does not prevent the import.
+    """
 
     new: list[Newcomer] = field(default_factory=list)
     changed: list[AccountChange] = field(default_factory=list)
@@ -99,7 +123,22 @@ class RosterPlan:
     departed: list[Leaver] = field(default_factory=list)
     skipped: list[RosterEntry] = field(default_factory=list)
     uncertain: list[UncertainMatch] = field(default_factory=list)
-    new_year: bool = False
+    options: RosterOptions = field(default_factory=RosterOptions)
+    year: int = 0
+    confirmed: list[tuple[int, tuple[str, ...]]] = field(default_factory=list)
+    replaced_classes: list[str] = field(default_factory=list)
+    unchecked_erasure: int = 0
+    warnings: list[str] = field(default_factory=list)
+
+    @property
+    def refusal(self) -> str:
+        """Why the roster cannot be imported into this year, or ""."""
+        if not self.replaced_classes or self.options.regroups:
+            return ""
+        return _(
+            "This roster replaces most of the students of {classes}. If it is next year's, use Start next "
+            "year first, and import it into that year."
+        ).format(classes=summarize_names(self.replaced_classes))
 
     @property
     def unconfirmed(self) -> list[UncertainMatch]:
@@ -133,7 +172,8 @@ def plan_import(
     options: RosterOptions,
     cluster_id: bytes,
     accounts: Sequence[AccountRow],
-    cohorts: Sequence[CohortRow],
+    year: YearClasses,
+    unchecked_erasure: int = 0,
 ) -> RosterPlan:
     """Work out what an import would change. Classes are identified by title, ignoring case.
 
@@ -141,20 +181,23 @@ def plan_import(
         InvalidInputError: No column is mapped to a name.
     """
     entries = _read_roster(table, options)
-    titles = _unify_class_titles(entries, cohorts)
-    matcher = AccountMatcher(cluster_id, accounts, options.default_role)
+    _unify_class_titles(entries, year.cohorts)
+    covered = {title for entry in entries for title in entry.classes}
+    matcher = AccountMatcher(
+        cluster_id, accounts, options.default_role, year, covered, regroups=options.regroups
+    )
     matches, uncertain = _match(matcher, entries, options)
     imported = _imported_classes(entries, matches, options.default_role)
-    plan = RosterPlan(uncertain=uncertain, new_year=options.new_year and bool(imported[Role.STUDENT]))
-    if plan.new_year:
-        imported[Role.STUDENT].update(titles)
+    plan = RosterPlan(uncertain=uncertain, options=options, year=year.year_id)
     taken = [account.username for account in accounts] + [entry.username for entry in entries]
     planner = _Planner(
         plan=plan,
         cluster_id=cluster_id,
         default_role=options.default_role,
         usernames=UsernameGenerator(taken, [entry.student_number for entry in entries]),
-        memberships=titles_by_member(cohorts),
+        memberships=titles_by_member(year.cohorts),
+        year=year,
+        unchecked_erasure=unchecked_erasure,
         imported=imported,
     )
     listed = {account.person for account in matches.values()}
@@ -170,9 +213,49 @@ def plan_import(
             planner.add_inactive(entry, account)
         else:
             planner.add_active(entry, account, "" if matcher.is_username_taken(entry) else entry.username)
-    unlisted = [account for account in accounts if account.person not in listed]
+    # Sorting a sheet can move people above its headings. They have not left.
+    for entry in _read_roster(replace(table, rows=table.above), options):
+        listed |= matcher.possible_accounts(entry)
+    unlisted = [account for account in accounts if account.active and account.person not in listed]
     plan.departed += _find_leavers(unlisted, planner.memberships, imported)
+    if not year.can_deactivate:
+        plan.departed = [replace(leaver, deactivate=False) for leaver in plan.departed if leaver.leaves]
+    if year.has_started:
+        plan.replaced_classes = _find_replaced_classes(plan, entries, year.cohorts, accounts)
+    plan.warnings = list(_find_warnings(table, plan.new, has_classes=bool(covered)))
     return plan
+
+
+def _find_warnings(table: RosterTable, new: Sequence[Newcomer], *, has_classes: bool) -> Iterator[str]:
+    if table.above:
+        rows = [shorten(" ".join(cells), _ROW_WIDTH) for _line, cells in table.above]
+        text = _("Row {line} is read as the headings, so the rows above it are not imported: {rows}.")
+        yield text.format(line=table.heading_line, rows=summarize_names(rows, shown=_NAMES_SHOWN))
+    names = [each.person.name for each in new if each.person.role is Role.STUDENT and not each.classes]
+    if names and has_classes:
+        text = _("New students who have no class: {names}.")
+        yield text.format(names=summarize_names(names, shown=_NAMES_SHOWN))
+
+
+def _find_replaced_classes(
+    plan: RosterPlan,
+    entries: Sequence[RosterEntry],
+    cohorts: Sequence[CohortRow],
+    accounts: Sequence[AccountRow],
+) -> list[str]:
+    """Return the classes with courses that lose most of their students, and gain others."""
+    students = {account.person for account in accounts if account.active and account.role is Role.STUDENT}
+    removed = {(title, change.account.person) for change in plan.changed for title in change.leaves}
+    removed |= {(title, leaver.account.person) for leaver in plan.departed for title in leaver.leaves}
+    listed = Counter(title for entry in entries if entry.active for title in entry.classes)
+    replaced = []
+    for cohort in cohorts:
+        members = students.intersection(cohort.members)
+        leaving = sum((cohort.title, person) in removed for person in members)
+        staying = len(members) - leaving
+        if cohort.courses and leaving > max(staying, 1) and listed[cohort.title] > staying:
+            replaced.append(cohort.title)
+    return replaced
 
 
 def _read_roster(table: RosterTable, options: RosterOptions) -> list[RosterEntry]:
@@ -184,13 +267,12 @@ def _read_roster(table: RosterTable, options: RosterOptions) -> list[RosterEntry
     return read_entries(table, mapping, options.extra_class)
 
 
-def _unify_class_titles(entries: Sequence[RosterEntry], cohorts: Sequence[CohortRow]) -> list[str]:
-    """Spell each entry's classes as the school does, or else as their first row does. Return all titles."""
+def _unify_class_titles(entries: Sequence[RosterEntry], cohorts: Sequence[CohortRow]) -> None:
+    """Spell each entry's classes as the school does, or else as their first row does."""
     titles = {cohort.title.casefold(): cohort.title for cohort in cohorts}
     for entry in entries:
         classes = [titles.setdefault(title.casefold(), title) for title in entry.classes]
         entry.classes = tuple(dict.fromkeys(classes))
-    return list(titles.values())
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,6 +288,8 @@ class _Planner:
     usernames: UsernameGenerator
     memberships: Mapping[int, list[str]]
     imported: dict[Role, set[str]]
+    year: YearClasses
+    unchecked_erasure: int
 
     def add_inactive(self, entry: RosterEntry, account: AccountRow | None) -> None:
         if account is not None and account.active and account.role is not Role.ADMINISTRATOR:
@@ -224,22 +308,44 @@ class _Planner:
             identifier_hash(self.cluster_id, entry.external_id),
             identifier_hash(self.cluster_id, entry.email),
         )
+        is_student = (entry.role or (account.role if account else self.default_role)) in (Role.STUDENT, None)
+        number = entry.student_number if self.plan.options.keeps_ids and is_student else ""
         if account is None:
+            self.plan.unchecked_erasure = self.unchecked_erasure
+            if self.unchecked_erasure and not self.plan.options.erasures_checked:
+                entry.problem = _("this new person may be someone whose data was erased")
+                self.plan.skipped.append(entry)
+                return
             role = entry.role or self.default_role
             source = UsernameSource.FILE
             if not username:
                 username, source = self.usernames.generate(entry)
-            person = NewPerson(username, entry.name, role or Role.STUDENT, *hashes, entry.surname)
+            person = NewPerson(username, entry.name, role or Role.STUDENT, *hashes, entry.surname, number)
             self.plan.new.append(Newcomer(person, entry.classes, role is not None, source))
             return
         classes = self.memberships[account.person]
-        change = _compare(
-            replace(entry, username=username), account, hashes, classes, self.imported[account.role]
-        )
-        if change:
+        replaced = self.imported[account.role]
+        if account.role is Role.STUDENT:
+            replaced = replaced | self.year.replaced_by(account.person, entry.classes)
+        change = _compare(replace(entry, username=username), account, hashes, number, classes, replaced)
+        if confirmed := set(entry.classes).intersection(self.year.tentative.get(account.person, ())):
+            self.plan.confirmed.append((account.person, tuple(sorted(confirmed))))
+        if self._loses_courses(change):
+            self.plan.departed.append(Leaver(account, change.leaves, deactivate=False))
+            change = replace(change, leaves=())
+        if change.rename or change.role or change.joins or change.leaves or not account.active:
             self.plan.changed.append(change)
         else:
             self.plan.unchanged.append(account)
+
+    def _loses_courses(self, change: AccountChange) -> bool:
+        """Return whether a student leaves a class with courses for none that has any, or her last class."""
+        if change.account.role is not Role.STUDENT or not change.leaves:
+            return False
+        if not change.joins and len(change.leaves) == len(self.memberships[change.account.person]):
+            return True
+        taught = {cohort.title for cohort in self.year.cohorts if cohort.courses}
+        return not taught.isdisjoint(change.leaves) and taught.isdisjoint(change.joins)
 
 
 def _match(
@@ -265,9 +371,7 @@ def _find_leavers(
         classes = memberships[account.person]
         leaves = tuple(title for title in classes if title in imported[account.role])
         if leaves:
-            deactivate = (
-                account.active and len(leaves) == len(classes) and account.role is not Role.ADMINISTRATOR
-            )
+            deactivate = len(leaves) == len(classes) and account.role is not Role.ADMINISTRATOR
             yield Leaver(account, leaves, deactivate)
 
 
@@ -288,13 +392,20 @@ def _compare(
     entry: RosterEntry,
     account: AccountRow,
     hashes: tuple[bytes, bytes],
+    student_number: str,
     classes: Sequence[str],
     imported: set[str],
-) -> AccountChange | None:
+) -> AccountChange:
     """Return the changes, if any. A file never grants or revokes an existing account's administrator role."""
     keeps_surname = entry.surname in ("", surname_of(entry.name, account.surname))
     current = PersonRename(
-        account.person, account.name, account.username, account.id_hash, account.email_hash, account.surname
+        account.person,
+        account.name,
+        account.username,
+        account.id_hash,
+        account.email_hash,
+        account.surname,
+        student_number=account.student_number,
     )
     rename = PersonRename(
         account.person,
@@ -303,9 +414,10 @@ def _compare(
         hashes[0] or account.id_hash,
         hashes[1] or account.email_hash,
         account.surname if keeps_surname else entry.surname,
+        student_number=student_number if entry.external_id else account.student_number,
     )
     keeps_role = entry.role is account.role or Role.ADMINISTRATOR in (entry.role, account.role)
-    change = AccountChange(
+    return AccountChange(
         account,
         None
         if rename == current
@@ -313,11 +425,6 @@ def _compare(
         None if keeps_role else entry.role,
         tuple(title for title in entry.classes if title not in classes),
         tuple(title for title in classes if title in imported and title not in entry.classes),
-    )
-    return (
-        change
-        if change.rename or change.role or change.joins or change.leaves or not account.active
-        else None
     )
 
 
@@ -333,7 +440,8 @@ def describe_change(change: AccountChange) -> str:
             parts.append(_("Last name: {name}").format(name=rename.surname))
         if rename.username != account.username:
             parts.append(_("New username: {username}").format(username=rename.username))
-        if (rename.id_hash, rename.email_hash) != (account.id_hash, account.email_hash):
+        identifiers = (account.id_hash, account.email_hash, account.student_number)
+        if (rename.id_hash, rename.email_hash, rename.student_number) != identifiers:
             parts.append(_("New ID or email"))
     if change.role is not None:
         parts.append(_("New role: {role}").format(role=_(ROLE_LABELS[change.role])))

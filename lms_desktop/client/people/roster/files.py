@@ -3,8 +3,7 @@
 import codecs
 import re
 import zipfile
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import date
@@ -12,10 +11,12 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.client.errors import InvalidFileError, file_read_error
-from lms_desktop.client.people.roster.columns import normalize_label, suggest_mapping
-from lms_desktop.documents.archives import is_file_entry, zip_entry_name
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.people.roster.columns import RosterField, normalize_label, suggest_mapping
+from lms_desktop.client.people.roster.oneroster import DateRange, OneRosterExport
+from lms_desktop.client.people.roster.vocabulary import ROLES, STATUSES
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.years import SchoolYear
 from lms_desktop.text.csv_table import CsvEncodingError, CsvFormatError, read_rows
 
 MAX_ROWS = 10_000
@@ -24,7 +25,6 @@ MAX_FILE_BYTES = 20_000_000
 MAX_UNPACKED_BYTES = 100_000_000
 MAX_SHEETS = 100
 HEADER_SEARCH_ROWS = 10
-_RELATIVES = frozenset(("guardian", "parent", "relative"))
 _LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
     ("cp1252", "Latn", N_("Western (Windows)")),
     ("cp1256", "Arab", N_("Arabic (Windows)")),
@@ -42,12 +42,32 @@ class RosterTable:
 
     A cell contains a newline only to terminate each item of a list that was joined from another file.
     With a `codec`, the table is one reading of a CSV file, and `title` is that encoding's translated name.
+    With an `export`, the rows depend on the school year. See `select_year`.
+    A sheet without a header row has blank headings. `above` has the rows before the header row, which are
+    usually a title, but are people if a name was mistaken for headings.
     """
 
     title: str
     headings: tuple[str, ...]
     rows: tuple[NumberedRow, ...]
     codec: str = ""
+    export: OneRosterExport | None = None
+    heading_line: int = 1
+    above: tuple[NumberedRow, ...] = ()
+
+    @property
+    def has_headings(self) -> bool:
+        return any(self.headings)
+
+    def with_headings(self, has_headings: bool) -> "RosterTable":
+        """Return the table with its first row read as the headings, or else with every row as a person."""
+        if has_headings == self.has_headings:
+            return self
+        if has_headings:
+            line, cells = self.rows[0]
+            return replace(self, headings=tuple(cells), rows=self.rows[1:], heading_line=line)
+        rows = (*self.above, (self.heading_line, list(self.headings)), *self.rows)
+        return replace(self, headings=("",) * max(len(cells) for _line, cells in rows), rows=rows, above=())
 
     @property
     def is_encoding_uncertain(self) -> bool:
@@ -73,12 +93,34 @@ def read_tables(path: Path, script: str = "") -> tuple[RosterTable, ...]:
             )
         tables = _read_archive(path) if data.startswith(b"PK\x03\x04") else _read_csv(path.name, data, script)
         if not any(table.rows for table in tables):
-            raise CsvFormatError(_("The roster is empty. It needs a header row and one row for each person."))
+            raise CsvFormatError(_("The roster is empty. It needs one row for each person."))
     except OSError as error:
         raise file_read_error(path.name, error) from error
     except CsvFormatError as error:
         raise InvalidFileError(str(error), location=path.name) from error
     return tuple(table for table in tables if table.rows)
+
+
+def select_year(table: RosterTable, year: SchoolYear, today: date) -> RosterTable:
+    """Return a table with the classes of one school year. Only OneRoster files can tell years apart.
+
+    Raises:
+        InvalidInputError: All of the file's classes belong to other years.
+    """
+    if table.export is None:
+        return table
+    dates = DateRange(year.first_day, year.last_day)
+    if not table.export.covers(dates):
+        message = _("This OneRoster file has no classes for {year}. Choose another school year or file.")
+        raise InvalidInputError(message.format(year=year.name))
+    try:
+        return _join_oneroster(table.export, dates, today)
+    except CsvFormatError as error:
+        raise InvalidInputError(str(error)) from error
+
+
+def _join_oneroster(export: OneRosterExport, year: DateRange | None, today: date) -> RosterTable:
+    return replace(_make_table("users.csv", export.join(year, today)), export=export)
 
 
 def _read_csv(name: str, data: bytes, script: str) -> list[RosterTable]:
@@ -102,28 +144,66 @@ def _too_large(limit: int) -> CsvFormatError:
     )
 
 
+def is_heading_row(cells: Sequence[str], below: Sequence[NumberedRow]) -> bool:
+    """Return whether a row is recognised as the headings of the rows `below` it.
+
+    Any other row counts as a person: a stray heading is easy to see in a preview, but a missing student is
+    not. One known word is not enough unless it heads the names, because "Ine" and "Last" are names too.
+    """
+    fields = _heading_fields(cells, below)
+    if fields == {RosterField.LAST_NAME}:
+        return len(cells) == 1
+    return len(fields) > 1 or bool(fields & {RosterField.NAME, RosterField.FIRST_NAME})
+
+
+def _heading_fields(cells: Sequence[str], below: Sequence[NumberedRow]) -> set[RosterField]:
+    """Return the fields that a row names."""
+    return set(suggest_mapping(_without_values(cells, below)))
+
+
+def _without_values(cells: Sequence[str], below: Sequence[NumberedRow]) -> list[str]:
+    """Blank the cells that cannot be headings. In a column of roles, "student" is a value."""
+    # A printed list repeats its headings on every page.
+    others = [row for _line, row in below[:HEADER_SEARCH_ROWS] if row != list(cells)]
+
+    def is_value(index: int) -> bool:
+        for values in (ROLES, STATUSES):
+            if normalize_label(cells[index]) in values:
+                column = {normalize_label(row[index]) for row in others if index < len(row)} - {""}
+                return not column or not column.isdisjoint(values)
+        return False
+
+    return ["" if is_value(index) else cell for index, cell in enumerate(cells)]
+
+
 def _make_table(title: str, source: Iterable[NumberedRow]) -> RosterTable:
-    """Build a table from rows, skipping any title lines above the header row."""
-    rows = list(islice(source, MAX_ROWS + HEADER_SEARCH_ROWS + 1))
+    """Build a table from rows, setting aside any title lines above the header row."""
+    rows = [(line, cells[:MAX_COLUMNS]) for line, cells in islice(source, MAX_ROWS + HEADER_SEARCH_ROWS + 1)]
     if not rows:
         return RosterTable(title, (), ())
     start = next(
         (
             index
             for index, (_line, cells) in enumerate(rows[:HEADER_SEARCH_ROWS])
-            if len(suggest_mapping(cells[:MAX_COLUMNS])) > 1
+            if len(_heading_fields(cells, rows[index + 1 :])) > 1
         ),
         0,
     )
-    if len(rows) - start - 1 > MAX_ROWS:
+    (line, first), *below = rows[start:]
+    table = RosterTable(title, tuple(first), tuple(below), heading_line=line, above=tuple(rows[:start]))
+    table = table.with_headings(is_heading_row(first, below))
+    if len(table.rows) > MAX_ROWS:
         raise CsvFormatError(
             _("The file has more than {n} rows. Import a few classes at a time.").format(n=MAX_ROWS)
         )
-    return RosterTable(
-        title,
-        tuple(rows[start][1][:MAX_COLUMNS]),
-        tuple((line, cells[:MAX_COLUMNS]) for line, cells in rows[start + 1 :]),
-    )
+    return table
+
+
+def recall_headings(table: RosterTable, remembered: Mapping[str, str]) -> RosterTable:
+    """Read an unrecognised first row as headings if the user has mapped one. See `remember_mapping`."""
+    declared = table.with_headings(True)
+    headings = _without_values(declared.headings, declared.rows)
+    return declared if any(heading.casefold() in remembered for heading in headings) else table
 
 
 def _read_archive(path: Path) -> list[RosterTable]:
@@ -133,7 +213,7 @@ def _read_archive(path: Path) -> list[RosterTable]:
                 raise _too_large(MAX_UNPACKED_BYTES)
             if "[Content_Types].xml" in archive.namelist():
                 return _read_workbook(path)
-            return [_make_table("users.csv", _join_oneroster(archive))]
+            return [_join_oneroster(OneRosterExport(archive, MAX_UNPACKED_BYTES), None, date.today())]
     except CsvFormatError:
         raise
     except Exception as error:  # zipfile and openpyxl raise many types for damaged files.
@@ -170,71 +250,3 @@ def _cell_text(cell: Any) -> str:
         width = len(cell.number_format) if re.fullmatch("0+", cell.number_format) else 0
         return str(int(value)).zfill(width)
     return "" if value is None else " ".join(str(value).split())
-
-
-def _records(archive: zipfile.ZipFile, name: str) -> Iterator[tuple[int, defaultdict[str, str]]]:
-    """Yield the line and cells, by normalised heading, of each row of an optional CSV file."""
-    for info in archive.infolist():
-        path = zip_entry_name(info)
-        if is_file_entry(path) and path.rpartition("/")[2].lower() == name:
-            try:
-                rows = read_rows(archive.read(info), MAX_UNPACKED_BYTES)
-                headings = [normalize_label(heading) for heading in next(rows, (0, [""]))[1]]
-                for line, cells in rows:
-                    yield line, defaultdict(str, zip(headings, cells, strict=False))
-            except CsvFormatError as error:
-                raise CsvFormatError(f"{name}: {error}") from error
-            return
-
-
-def _current_records(archive: zipfile.ZipFile, name: str) -> Iterator[defaultdict[str, str]]:
-    today = date.today().isoformat()
-    for _line, row in _records(archive, name):
-        has_ended = re.match(r"\d{4}-\d\d-\d\d", row["enddate"]) and row["enddate"] < today
-        if row["status"].lower() in ("", "active") and not has_ended:
-            yield row
-
-
-def _class_titles(archive: zipfile.ZipFile) -> dict[str, str]:
-    """Map class IDs to unique titles. Parallel classes often share a title."""
-    classes = list(_current_records(archive, "classes.csv"))
-    titles = {row["sourcedid"]: row["title"] or row["sourcedid"] for row in classes}
-    for suffix in ("classcode", "sourcedid"):
-        counts = Counter(title.casefold() for title in titles.values())
-        for row in classes:
-            if counts[titles[row["sourcedid"]].casefold()] > 1 and row[suffix]:
-                titles[row["sourcedid"]] = f"{row['title']} ({row[suffix]})"
-    return titles
-
-
-def _join_oneroster(archive: zipfile.ZipFile) -> Iterator[NumberedRow]:
-    """Join users with their roles and classes (1EdTech OneRoster CSV binding), omitting relatives."""
-    manifest = {row["propertyname"]: row["value"].lower() for _line, row in _records(archive, "manifest.csv")}
-    if any(manifest.get(f"file.{name}") == "delta" for name in ("users", "roles", "classes", "enrollments")):
-        raise CsvFormatError(
-            _("This OneRoster file contains only changes (delta). Export the full roster (bulk).")
-        )
-    users = list(_records(archive, "users.csv"))
-    if not users or "sourcedid" not in users[0][1]:
-        raise CsvFormatError(
-            _("This file has no OneRoster users.csv. Choose a OneRoster export, or a CSV or .xlsx file.")
-        )
-    ranked = sorted(
-        _current_records(archive, "roles.csv"),
-        key=lambda row: (row["role"].lower() not in _RELATIVES, row["roletype"] == "primary"),
-    )
-    roles = {row["usersourcedid"]: row["role"] for row in ranked}
-    titles = _class_titles(archive)
-    classes: defaultdict[str, list[str]] = defaultdict(list)
-    for row in _current_records(archive, "enrollments.csv"):
-        if row["classsourcedid"] in titles:
-            classes[row["usersourcedid"]].append(titles[row["classsourcedid"]] + "\n")
-    copied = ["sourcedId", "givenName", "familyName", "username", "email", "status", "enabledUser"]
-    yield 1, [*copied, "role", "classes"]
-    for line, user in users:
-        role = user["role"] or roles.get(user["sourcedid"], "")
-        if role.lower() not in _RELATIVES:
-            yield (
-                line,
-                [*(user[heading.lower()] for heading in copied), role, "".join(classes[user["sourcedid"]])],
-            )

@@ -6,25 +6,30 @@ An import is not atomic, but it converges: after an interruption, importing the 
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from msgspec.structs import replace
+from msgspec import structs
 
-from lms_desktop.client.cohorts.cohorts import preview_departures, save_cohort
-from lms_desktop.client.cohorts.year_end import end_year, is_awaiting_roster
+from lms_desktop.client.cohorts.cohorts import load_cohorts, preview_departures, save_cohort
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people import people
 from lms_desktop.client.people.access import needs_invitation
-from lms_desktop.client.people.roster.columns import suggest_mapping
+from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
 from lms_desktop.client.people.roster.comparison import Leaver, RosterOptions, RosterPlan, plan_import
-from lms_desktop.client.people.roster.files import RosterTable, read_tables
+from lms_desktop.client.people.roster.files import RosterTable, read_tables, recall_headings, select_year
+from lms_desktop.client.people.roster.year_classes import YearClasses, load_year_classes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts
+from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
+from lms_desktop.school.report_cards.card_style import get_card_style
+from lms_desktop.school.years import current_year, list_years
 
 _Step = tuple[str, Callable[[], Awaitable[object]]]
 """The name of a person or class, and a write that concerns it."""
@@ -52,32 +57,59 @@ async def open_roster(path: Path, script: str = "") -> tuple[RosterTable, ...]:
 
 
 async def preview_table(session: Session, table: RosterTable, options: RosterOptions) -> RosterPlan:
-    """Return what importing a roster would change in the school's current accounts and classes."""
+    """Return what importing a roster would change in the school's accounts and in one year's classes.
+
+    Raises:
+        InvalidInputError: The year is finished, or the file has no names or belongs to another year.
+    """
+    (card_settings,) = await session.query(get_card_style)
+    options = replace(options, keeps_ids=card_settings.style.prints_roster_ids)
     accounts = await people.list_accounts(session)
-    cohorts = await session.query(list_cohorts)
-    return await asyncio.to_thread(plan_import, table, options, session.cluster_id, accounts, cohorts)
+    is_updated = session.supports(RosterCheck)
+    years = await session.query(list_years) if is_updated else []
+    erasures = await session.query(list_unchecked_erasures) if is_updated else []
+    if years:
+        today = to_local(await session.now_ms(), session.zone).date()
+        year = current_year([year for year in years if options.year in (0, year.id)], today.toordinal())
+        if year is None:
+            raise InvalidInputError(Outcome.YEAR_FINISHED.message)
+        table = await asyncio.to_thread(select_year, table, year, today)
+        classes = await load_year_classes(session, year, years, today)
+    else:
+        classes = YearClasses(await session.query(list_cohorts))
+    erasure = max((row.position for row in erasures), default=0)
+    return await asyncio.to_thread(
+        plan_import, table, options, session.cluster_id, accounts, classes, erasure
+    )
 
 
 async def preview_students(
     session: Session, *, path: Path, remembered: Mapping[str, str] | None = None
 ) -> RosterPlan:
-    """Preview a file's first table with the suggested mapping, taking people without a role as students."""
+    """Preview a file's first table with the suggested mapping, taking people without a role as students.
+
+    The plan only identifies existing accounts, so the file's classes and earlier erasures are ignored.
+    """
     table = (await open_roster(path, session.school_locale.script))[0]
-    options = RosterOptions(Role.STUDENT, suggest_mapping(table.headings, remembered))
+    table = recall_headings(table, remembered or {})
+    mapping = {**suggest_mapping(table.headings, remembered), RosterField.CLASSES: ()}
+    options = RosterOptions(Role.STUDENT, mapping, erasures_checked=True)
     return await preview_table(session, table, options)
 
 
 async def preview_roster_departures(
     session: Session, plan: RosterPlan, confirmed_leavers: Collection[int]
 ) -> list[EnrolmentRow]:
-    """Return the enrolments that an import would end, unless their courses are archived first."""
+    """Return the enrolments that an import would end."""
     leavers = [leaver for leaver in plan.departed if leaver.account.person in confirmed_leavers]
     added = _group_by_class([(change.account.person, change.joins) for change in plan.changed])
     removed = _removed_by_class(plan, leavers)
 
     def apply(row: CohortRow) -> CohortRow:
+        if row.year != plan.year:
+            return row
         members = {*row.members, *added.get(row.title, ())}.difference(removed.get(row.title, ()))
-        return replace(row, members=tuple(sorted(members)))
+        return structs.replace(row, members=tuple(sorted(members)))
 
     return await preview_departures(session, apply)
 
@@ -93,7 +125,6 @@ async def import_roster(
     plan: RosterPlan,
     *,
     confirmed_leavers: Collection[int] = (),
-    archive: Collection[int] = (),
     on_progress: Callable[[int, int], None] = lambda done, total: None,
     should_stop: Callable[[], bool] = lambda: False,
     before_inviting: people.InvitationSaver | None = None,
@@ -102,20 +133,21 @@ async def import_roster(
 
     Args:
         confirmed_leavers: The IDs of the departed people to remove. The others are left as they are.
-        archive: Courses to archive first, so that they keep their students.
         on_progress: Called with the numbers of finished and known changes.
         should_stop: Polled between changes.
         before_inviting: See `add_people`.
 
     Raises:
-        InvalidInputError: A role has yet to be chosen.
+        InvalidInputError: A role has yet to be chosen, or the plan has a `refusal`.
         NodeRequestError: There is no quorum, so the plan may be out of date.
     """
     if plan.needs_role:
         raise InvalidInputError(_("Choose a role for the people who have none in the file."))
+    if plan.refusal:
+        raise InvalidInputError(plan.refusal)
     await require_quorum(session)
-    if archive:
-        await end_year(session, courses=archive, awaits_roster=await is_awaiting_roster(session))
+    if plan.unchecked_erasure and plan.options.erasures_checked:
+        await session.send(RosterCheck(plan.unchecked_erasure), label=_("Import roster"))
     added = len(plan.new)
     result = RosterResult(
         await people.add_people(
@@ -143,8 +175,6 @@ async def import_roster(
             except CommandRejectedError as error:
                 result.problems.append(f"{name}: {error.message}")
             on_progress(done, added + len(steps))
-        if plan.new_year and not (result.problems or plan.unconfirmed):
-            await end_year(session, awaits_roster=False)
         result.is_complete = True
         result.notice = await _describe_uninvited(session, plan)
     except ClientError as error:
@@ -197,7 +227,8 @@ async def _class_steps(
     ids = {row.username: row.person for row in await people.list_accounts(session) if row.username in created}
     joins = [(ids[new.person.username], new.classes) for new in plan.new if new.person.username in ids]
     joins += [(change.account.person, change.joins) for change in plan.changed]
-    cohorts = await session.query(list_cohorts)
+    joins += plan.confirmed
+    cohorts = await load_cohorts(session, plan.year)
     cohort_ids = {row.title.casefold(): row.cohort for row in cohorts}
     removed = _removed_by_class(plan, leavers)
     return [
@@ -205,7 +236,12 @@ async def _class_steps(
             (
                 title,
                 partial(
-                    save_cohort, session, title=title, cohort=cohort_ids.get(title.casefold()), added=members
+                    save_cohort,
+                    session,
+                    title=title,
+                    cohort=cohort_ids.get(title.casefold()),
+                    added=members,
+                    year=plan.year,
                 ),
             )
             for title, members in _group_by_class(joins).items()

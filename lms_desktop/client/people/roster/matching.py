@@ -6,8 +6,10 @@ from collections.abc import Collection, Iterable, Sequence
 from enum import Enum, auto
 from itertools import chain, count, product
 
+from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.people.names import fold_name
 from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
+from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.i18n import _
 from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
 from lms_desktop.text.folding import is_word_character
@@ -45,16 +47,16 @@ class UsernameGenerator:
     def __init__(self, taken: Collection[str], student_numbers: Collection[str]) -> None:
         self._taken = set(map(strip_leading_zeros, taken))
         self._suffixes: defaultdict[str, count[int]] = defaultdict(lambda: count(2))
-        reserved = {strip_leading_zeros(_stem(number)) for number in student_numbers}
+        reserved = {strip_leading_zeros(username_stem(number)) for number in student_numbers}
         self._serials = (number for number in map(str, count(_FIRST_SERIAL)) if number not in reserved)
 
     def generate(self, entry: RosterEntry) -> tuple[str, UsernameSource]:
         """Reserve and return a username."""
-        stem = _stem(entry.email.rpartition("@")[0]) or _stem(entry.name)
+        stem = username_stem(entry.email.rpartition("@")[0]) or username_stem(entry.name)
         if stem:
             candidates = chain([stem], (f"{stem}{number}" for number in self._suffixes[stem]))
             return self._reserve(candidates), UsernameSource.NAME_OR_EMAIL
-        if username := self._reserve([_stem(entry.student_number)]):
+        if username := self._reserve([username_stem(entry.student_number)]):
             return username, UsernameSource.STUDENT_NUMBER
         return self._reserve(self._serials), UsernameSource.SERIAL_NUMBER
 
@@ -65,7 +67,7 @@ class UsernameGenerator:
         return username
 
 
-def _stem(text: str) -> str:
+def username_stem(text: str) -> str:
     """Return the text in the characters of a username, or "" if that would lose most of it."""
     folded = fold_name(text)
     parts = re.findall("[a-z0-9][a-z0-9_-]*", folded)
@@ -78,10 +80,24 @@ class AccountMatcher:
     """Finds accounts by username, then external ID, then email address, then name.
 
     A wrong match would give one person another's work. IDs from two systems can collide and siblings can
-    share an address, so the name has to agree in part too.
+    share an address, so the name has to agree in part too. `covered` are the classes that the file names.
+    With `regroups`, whole classes change, so the file may really be next year's.
     """
 
-    def __init__(self, cluster_id: bytes, accounts: Sequence[AccountRow], default_role: Role | None) -> None:
+    def __init__(
+        self,
+        cluster_id: bytes,
+        accounts: Sequence[AccountRow],
+        default_role: Role | None,
+        year: YearClasses,
+        covered: Collection[str],
+        *,
+        regroups: bool,
+    ) -> None:
+        self._regroups = regroups
+        self._year = year
+        self._covered = set(covered)
+        self._classes = titles_by_member(year.cohorts)
         self._cluster_id = cluster_id
         self._default_role = default_role
         self._index: defaultdict[object, list[AccountRow]] = defaultdict(list)
@@ -126,7 +142,25 @@ class AccountMatcher:
             return bool(same_id) and _share_first_name(entry, account) and same_email is not False
         if same_id is not None:
             return same_id
-        return account.active if same_email is None else same_email
+        if same_email is not None:
+            return same_email
+        return account.active and (account.role is not Role.STUDENT or self._fits_classes(entry, account))
+
+    def _fits_classes(self, entry: RosterEntry, account: AccountRow) -> bool:
+        """Return whether a row without an ID puts a student where she is expected, unlike a namesake's."""
+        classes = set(self._classes[account.person])
+        has_username = account in self._username_owners(entry)
+        if not classes:
+            is_leaver = account.person in self._year.promoted
+            return not is_leaver and (has_username or account.person not in self._year.earlier_members)
+        if has_username or classes.issuperset(entry.classes):
+            return True
+        if self._regroups:  # A newcomer to 7A can have the name of someone who is leaving 12A.
+            return False
+        if classes.intersection(entry.classes):
+            return True
+        # During the year, someone whom the file moves between two of its classes is the same student.
+        return self._year.has_started and not classes.isdisjoint(self._covered)
 
     def is_username_taken(self, entry: RosterEntry) -> bool:
         """Return whether any account has the entry's username."""

@@ -9,31 +9,16 @@ from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.people.names import remove_direction_controls
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, normalize_label
 from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.vocabulary import ROLES, STATUSES
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.schema import CommandError, Name, Title, Username, validate_field
 
-_ROLES = {
-    **dict.fromkeys(("student", "learner", "pupil", "eleve", "etudiant"), Role.STUDENT),
-    **dict.fromkeys(("estudiante", "alumno", "alumna", "estudante", "aluno", "aluna"), Role.STUDENT),
-    **dict.fromkeys(("طالب", "طالبه", "छात्र", "छात्रा", "विद्यार्थी"), Role.STUDENT),
-    **dict.fromkeys(("profesor", "profesora", "docente", "professora"), Role.INSTRUCTOR),
-    **dict.fromkeys(("معلم", "معلمه", "शिक्षक", "शिक्षिका"), Role.INSTRUCTOR),
-    **dict.fromkeys(("instructor", "teacher", "editingteacher", "noneditingteacher"), Role.INSTRUCTOR),
-    **dict.fromkeys(("classcoach", "facilitycoach", "ta", "aide", "faculty", "staff"), Role.INSTRUCTOR),
-    **dict.fromkeys(("professor", "lecturer", "enseignant", "professeur"), Role.INSTRUCTOR),
-    **dict.fromkeys(("administrator", "admin"), Role.ADMINISTRATOR),
-}
-"""Maps the normalised text of a role cell to a role. A row with any other text is reported."""
 _MOODLE_ROLES = {
     "type": {"1": Role.STUDENT, "2": Role.INSTRUCTOR, "3": Role.INSTRUCTOR},
     "role": {"5": Role.STUDENT, "3": Role.INSTRUCTOR, "4": Role.INSTRUCTOR},
 }
 """The numbers that Moodle accepts in the columns type1, role1 and so on."""
-_STATUSES = {
-    **dict.fromkeys(("active", "enrolled", "true", "yes", "1"), True),
-    **dict.fromkeys(("inactive", "tobedeleted", "deleted", "suspended", "false", "no", "0"), False),
-}
 _MANGLED_NUMBER = re.compile(r"\d([.,]\d+)?e\+\d+|\d+[.,]0+", re.ASCII)
 """Long numbers as reformatted by spreadsheets: 2.02101E+11, 20210100124.0."""
 _FORMULA_ERROR = re.compile(r"#[A-Z/0]+[!?A]")
@@ -143,6 +128,10 @@ class _RowParser:
             entry.role = _parse_role(self._values(cells, RosterField.ROLE))
         except _RowError as error:
             entry.problem = str(error)
+        if entry.role is None and "sourcedid" in self._labels and not entry.problem:
+            entry.problem = _(
+                "the person has no role, and may be a guardian. Import a OneRoster ZIP file with roles"
+            )
         if entry.role is Role.ADMINISTRATOR and "sourcedid" in self._labels:
             entry.role = Role.INSTRUCTOR  # OneRoster means school management, not IT.
         return entry
@@ -185,7 +174,7 @@ def _validate(entry: RosterEntry) -> None:
 
 
 def _is_active(label: str, text: str) -> bool:
-    status = _STATUSES.get(normalize_label(text))
+    status = STATUSES.get(normalize_label(text))
     if status is None:
         raise _RowError(_("the status “{text}” is not active or inactive").format(text=text))
     is_negated = label in ("suspended", "deleted") and normalize_label(text) not in (label, "active")
@@ -196,7 +185,7 @@ def _parse_role(values: Sequence[tuple[str, str]]) -> Role | None:
     roles = set()
     for label, text in values:
         numbers = _MOODLE_ROLES.get(label[:4], {}) if label[4:].isdigit() else {}
-        role = _ROLES.get(normalize_label(text)) or numbers.get(text)
+        role = ROLES.get(normalize_label(text)) or numbers.get(text)
         if role is None:
             raise _RowError(
                 _("the role “{cell}” is not student, instructor or administrator").format(cell=text)

@@ -1,10 +1,13 @@
-"""What rosters in Spanish, Portuguese, Arabic and Hindi call their columns, by `RosterField`, best first.
+"""The words that rosters use for their columns, roles and statuses.
 
-These only suggest a mapping, which the user checks. Case, accents and spaces do not matter. List and roll
-numbers are left out, because they repeat in every class.
+`HEADINGS` has the Spanish, Portuguese, Arabic and Hindi headings of each `RosterField`, best first. These
+only suggest a mapping, which the user checks. Case, accents and spaces do not matter. List and roll numbers
+are left out, because they repeat in every class.
 """
 
 from typing import Final
+
+from lms_desktop.school.people.people import Role
 
 HEADINGS: Final = {
     "name": (
@@ -56,3 +59,21 @@ FURTHER_NAMES: Final = {
     "last_name": ("apellido materno, segundo apellido, apellido 2",),
 }
 """Columns that continue a first or last name, in this order."""
+
+ROLES: Final = {
+    **dict.fromkeys(("student", "learner", "pupil", "eleve", "etudiant"), Role.STUDENT),
+    **dict.fromkeys(("estudiante", "alumno", "alumna", "estudante", "aluno", "aluna"), Role.STUDENT),
+    **dict.fromkeys(("طالب", "طالبه", "छात्र", "छात्रा", "विद्यार्थी"), Role.STUDENT),
+    **dict.fromkeys(("profesor", "profesora", "docente", "professora"), Role.INSTRUCTOR),
+    **dict.fromkeys(("معلم", "معلمه", "शिक्षक", "शिक्षिका"), Role.INSTRUCTOR),
+    **dict.fromkeys(("instructor", "teacher", "editingteacher", "noneditingteacher"), Role.INSTRUCTOR),
+    **dict.fromkeys(("classcoach", "facilitycoach", "ta", "aide", "faculty", "staff"), Role.INSTRUCTOR),
+    **dict.fromkeys(("professor", "lecturer", "enseignant", "professeur"), Role.INSTRUCTOR),
+    **dict.fromkeys(("administrator", "admin"), Role.ADMINISTRATOR),
+}
+"""Maps the normalised text of a role cell to a role. A row with any other text is reported."""
+
+STATUSES: Final = {
+    **dict.fromkeys(("active", "enrolled", "true", "yes", "1"), True),
+    **dict.fromkeys(("inactive", "tobedeleted", "deleted", "suspended", "false", "no", "0"), False),
+}

@@ -39,9 +39,9 @@ Snapshot = tuple[int | None, int | None]
 
 
 def _number(text: str) -> int | None:
-    """Read the number at the start of a text as hundredths."""
-    match = re.match(r"[\d.]+", text)
-    return int(Decimal(match[0]) * 100) if match else None
+    """Read the number at the start of a text as hundredths. A Spanish course prints a decimal comma."""
+    match = re.match(r"\d+([.,]\d+)?", text)
+    return int(Decimal(match[0].replace(",", ".")) * 100) if match else None
 
 
 def _ratio(text: str) -> tuple[int, int] | None:
@@ -59,7 +59,7 @@ def _present(totals: Mapping[str, int | None]) -> dict[str, int]:
     return {name: total for name, total in totals.items() if total is not None}
 
 
-def _expect(what: str, actual: object, predicted: object) -> None:
+def expect(what: str, actual: object, predicted: object) -> None:
     assert actual == predicted, f"{what}:\n  actual    {actual}\n  predicted {predicted}"
 
 
@@ -67,22 +67,22 @@ async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebo
     """Check the gradebook with and without drafts, and return the latter."""
     for drafts, students in ((True, model.students), (False, model.students | model.former)):
         book = await load_gradebook(staff, course=course, include_drafts=drafts, former=not drafts)
-        _expect("students", {line.username for line in book.lines}, students)
+        expect("students", {line.username for line in book.lines}, students)
         undecided = {
             title
             for title, item in model.items.items()
             if model.terms and item.category is not None and item.term != NO_TERM and not model.term_of(item)
         }
-        _expect("items without a term", {item.title for item in book.items_without_term}, undecided)
+        expect("items without a term", {item.title for item in book.items_without_term}, undecided)
         for line in book.lines:
             predicted = model.view(line.username, drafts=drafts)
-            _expect(f"gradebook of {line.username}, {drafts=}", _view(book, line), predicted)
+            expect(f"gradebook of {line.username}, {drafts=}", _view(book, line), predicted)
     return book
 
 
 async def check_student(student: Session, course: int, predicted: View) -> None:
     book = await load_gradebook(student, course=course)
-    _expect("student's view", _view(book, book.lines[0]), predicted)
+    expect("student's view", _view(book, book.lines[0]), predicted)
 
 
 def _status(status: WorkStatus) -> Status:
@@ -105,16 +105,16 @@ async def check_statuses(student: Session, book: Gradebook, line: GradebookLine,
         what = f"{column.title} of {name}"
         predicted = model.status(item, name)
         if predicted.delivery != "not assigned":
-            _expect(f"own status in {what}", _status(own[assignment]), predicted)
+            expect(f"own status in {what}", _status(own[assignment]), predicted)
             assert work.released or not own[assignment].is_graded, what
         if item.is_on_paper:
-            _expect(f"script for {what}", cell.status.is_received, bool(work.script))
+            expect(f"script for {what}", cell.status.is_received, bool(work.script))
             continue
-        _expect(f"status in {what}", _status(cell.status.without_drafts()), predicted)
+        expect(f"status in {what}", _status(cell.status.without_drafts()), predicted)
         if item.expects_work and not work.days:
-            _expect(f"{what} is to do", assignment in to_do, model.owes(item, name))
+            expect(f"{what} is to do", assignment in to_do, model.owes(item, name))
         if not (work.days or work.released or work.exempt):
-            _expect(f"draft in {what}", cell.status.state is WorkState.DRAFT, bool(work.draft))
+            expect(f"draft in {what}", cell.status.state is WorkState.DRAFT, bool(work.draft))
 
 
 async def check_own_records(student: Session, book: Gradebook, line: GradebookLine, predicted: View) -> None:
@@ -123,19 +123,19 @@ async def check_own_records(student: Session, book: Gradebook, line: GradebookLi
     own = {number: entry.content.points for number, entry in entries.items()}
     for item, cell in zip(book.items, line.cells, strict=False):
         if item.assignment:
-            _expect(f"own {item.title}", own.get(item.assignment.assignment), cell.released.points)
+            expect(f"own {item.title}", own.get(item.assignment.assignment), cell.released.points)
             if cell.released.points is not None and (counted := predicted.grades[item.title]):
                 grade = (await load_assignment_details(student, assignment=item.assignment.assignment)).grade
                 assert grade is not None
-                _expect(f"listed {item.title}", entries[item.assignment.assignment].earned, counted[0])
-                _expect(f"own penalty in {item.title}", grade.late_penalty, cell.released.points - counted[0])
+                expect(f"listed {item.title}", entries[item.assignment.assignment].earned, counted[0])
+                expect(f"own penalty in {item.title}", grade.late_penalty, cell.released.points - counted[0])
     if not line.former:
         total = predicted.total
         for past in await load_change_history(student, course=book.course.course, student=line.student):
-            _expect(f"history at {past}", _number(past.change.total_after), total)
+            expect(f"history at {past}", _number(past.change.total_after), total)
             if past.change.total_after != past.change.total_before:
                 return
-        _expect("total without a history", None, total)
+        expect("total without a history", None, total)
 
 
 async def check_documents(
@@ -151,9 +151,9 @@ async def check_documents(
         return next(row for row in csv.DictReader(io.StringIO(text)) if row[key] == line.username)
 
     own = await export(GradebookFormat.CSV, "username")
-    _expect("exported total", _number(own["percent"]), predicted.total)
+    expect("exported total", _number(own["percent"]), predicted.total)
     terms = _present({term.name: _number(own[f"{term.name} percent"]) for term in book.terms})
-    _expect("exported term totals", terms, predicted.terms)
+    expect("exported term totals", terms, predicted.terms)
     if line.former and list_false_zeros(book, line):
         assert own["warning"]
         with pytest.raises(InvalidInputError):
@@ -161,7 +161,7 @@ async def check_documents(
         return
     moodle = await export(GradebookFormat.MOODLE, "Username")
     for title, grade in predicted.grades.items():
-        _expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
+        expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
     pdf = await create_report(staff, book, line)
     report, page = GradeReport.extract(pdf), page_text(PdfReader(io.BytesIO(pdf)).pages[0])
     assert report.covers(pdf)
@@ -170,7 +170,7 @@ async def check_documents(
         for title, score in re.findall(r"(\w+)\s+(\S+ / \S+)", page)
         if title in predicted.grades
     }
-    _expect("signed report", View(printed, _number(dict(report.summary)["Total"]), terms), predicted)
+    expect("signed report", View(printed, _number(dict(report.summary)["Total"]), terms), predicted)
 
 
 def check_preview(
@@ -183,19 +183,17 @@ def check_preview(
         terms: dict[str, int | None] = dict(old.terms)
         own = [change for change in preview if change.student == number]
         for change in own:
-            _expect(f"total before {change}", _number(change.total_before), old.total)
+            expect(f"total before {change}", _number(change.total_before), old.total)
             total = _number(change.total_after)
             if change.title in before.terms:
-                _expect(f"term total before {change}", _number(change.before), old.terms.get(change.title))
+                expect(f"term total before {change}", _number(change.before), old.terms.get(change.title))
                 terms[change.title] = _number(change.after)
             elif change.title and not change.title.endswith(" override"):
-                _expect(f"grade before {change}", _ratio(change.before), old.grades[change.title])
+                expect(f"grade before {change}", _ratio(change.before), old.grades[change.title])
                 grades[change.title] = _ratio(change.after)
         new = after.view(name)
         lists_terms = all(change.title in ("", *before.terms) for change in own)
-        _expect(
-            f"preview for {name}", View(grades, total, _present(terms) if lists_terms else new.terms), new
-        )
+        expect(f"preview for {name}", View(grades, total, _present(terms) if lists_terms else new.terms), new)
 
 
 async def check_issued(
@@ -208,10 +206,10 @@ async def check_issued(
         for line in cards.lines
         if course in line.cells and (report := line.cells[course].report)
     }
-    _expect(f"reports received for {term.name}", received, issued)
+    expect(f"reports received for {term.name}", received, issued)
     sheet = await load_term_sheet(staff, course=course, term=term)
     for line in (line for line in sheet.lines if line.issued):
         name = line.tutee.username
         has_changed = model.term_totals(name).get(term.name) != issued[name][0]
         is_told = any(change.startswith("Term total") for change in sheet.changes(line))
-        _expect(f"out-of-date report of {name}", is_told, has_changed)
+        expect(f"out-of-date report of {name}", is_told, has_changed)

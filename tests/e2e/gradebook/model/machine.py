@@ -67,6 +67,7 @@ from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.grade_drafts import save_grade_content, save_grade_draft, save_rescored_drafts
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
+from lms_desktop.client.grading.partners import confirm_partner, remove_partner
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.regrading import regrade
@@ -84,6 +85,7 @@ from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.recovery import held_changes
 from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.submissions.submit import has_submitted_since, wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.locales import get_locale
@@ -107,6 +109,7 @@ from tests.support.quiz_scripts import decide, scan_script
 from tests.support.report_cards import add_tutor_group
 from tests.support.scripts import give_script, page_jpeg
 from tests.support.templates import Templates
+from tests.support.terms import save_old_override
 
 MAX_COURSES = 3
 NOT_OPEN = "is closed|not open yet|nothing to submit"
@@ -143,6 +146,7 @@ def titles(*allowed: str) -> st.SearchStrategy[str]:
 
 
 STUDENTS = st.sampled_from(["mia"] * 4 + ["yusuf"])
+PARTNERS = {"mia": "yusuf", "yusuf": "mia"}
 TITLES = titles(*ITEMS)
 ASSIGNMENTS = titles("quiz", "essay", "report", "debate")
 ANSWERS = st.sampled_from(["aa", "ab", "ba", "  ", "a?", "a/"])
@@ -243,6 +247,7 @@ class SchoolYear(RuleBasedStateMachine):
         """Compare with the oracle. Skip untouched courses and unchanged documents, unless `everything`."""
         touched, self._touched = self._touched, set()
         for course in (course for course in self.courses if everything or course.id in touched):
+            await self._complete_copies(course)
             book = await checks.check_gradebook(self.staff, course.id, course.model)
             for line in book.lines:
                 if line.username not in self.students:
@@ -519,6 +524,44 @@ class SchoolYear(RuleBasedStateMachine):
         _course, item = self.run(self._find_on_paper(student, "exam"))
         self.grade(student, "exam", 90 if item.work[student].script else 0, release)
 
+    # Partners
+
+    @rule(student=STUDENTS, confirm=st.sampled_from([True, True, False]))
+    def work_together(self, student: str, confirm: bool = True) -> None:
+        """The student names the other one on the essay, after submitting it if necessary."""
+        course, item = self._find(student, "essay")
+        partner = PARTNERS[student]
+        work = item.work[student]
+        if partner not in course.model.students or work.submitter or item.work[partner].submitter:
+            return
+        if not work.days:
+            self.submit(student, "essay")
+        if not (work.days and item.expects_work):
+            return
+        naming = name_partner(
+            self.students[student], assignment=course.items["essay"], student=self.ids[partner]
+        )
+        if item.work[partner].days:
+            with pytest.raises(ClientError, match="their own work"):
+                self.run(naming)
+            return
+        self.run(naming)
+        if confirm:
+            row = self.run(self._row(course, "essay", student))
+            self.run(confirm_partner(self.staff, row, self.ids[partner]))
+            item.confirm_partner(student, partner)
+            item.copy_grades(course.model.students)
+
+    @rule(student=STUDENTS)
+    @blocking
+    async def remove_partner_of(self, student: str) -> None:
+        course, item = self._find(student, "essay")
+        partner = PARTNERS[student]
+        work = item.work[partner]
+        if work.submitter and all(score.points <= item.points for score in work.released):
+            await remove_partner(self.staff, await self._row(course, "essay", student), self.ids[partner])
+            item.remove_partner(partner)
+
     # Grading
 
     @rule(
@@ -614,6 +657,8 @@ class SchoolYear(RuleBasedStateMachine):
         work, points = item.work[student], item.points * percent // 100
         if not work.released or (work.has_stale_zero and not points):
             return
+        if work.is_copy and points == oracle.round_half_up(work.draft[0].points):
+            return  # The guide does not say whether the same points make a separate grade.
         row = await self._row(course, title, student)
         async with self._previewed(course, changes.set_grades(row.assignment, [(row, GradeContent(points))])):
             await regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
@@ -626,7 +671,7 @@ class SchoolYear(RuleBasedStateMachine):
         """Make a version count. A released grade is updated at once."""
         course, item = self._find(student, title)
         work = item.work[student]
-        if not (work.days and work.draft) or work.draft[0].points > item.points:
+        if work.submitter or not (work.days and work.draft) or work.draft[0].points > item.points:
             return
         index %= len(work.days)
         row = await self._row(course, title, student)
@@ -662,7 +707,11 @@ class SchoolYear(RuleBasedStateMachine):
     async def return_work(self, student: str, title: str) -> None:
         course, item = self._find(student, title)
         work = item.work[student]
-        if item.is_topic or not (work.days and item.expects_work and item.can_release(student)):
+        if (
+            item.is_topic
+            or work.submitter
+            or not (work.days and item.expects_work and item.can_release(student))
+        ):
             return
         row, day = await self._row(course, title, student), max(self.today, item.due, work.extension) + 1
         assert row.latest_grade is not None
@@ -936,8 +985,11 @@ class SchoolYear(RuleBasedStateMachine):
             return
         book = await load_gradebook(self.staff, course=course.id, student=self.ids[student])
         column = [column.id for column in book.columns].index(TERM_IDS[term])
-        edit = editing.parse_edit(book, book.lines[0], column, "" if percent is None else str(percent))
-        assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
+        if percent is None:
+            edit = editing.parse_edit(book, book.lines[0], column, "")
+            assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
+        else:
+            await save_old_override(self.staff, course.id, TERM_IDS[term], self.ids[student], 100 * percent)
         async with self._previewed(course, changes.release_drafts(TERM_IDS[term], [self.ids[student]])):
             await editing.release_manual_grades(self.staff, course=course.id, item=TERM_IDS[term])
             course.model.term_overrides.pop((term, student), None)
@@ -1075,6 +1127,13 @@ class SchoolYear(RuleBasedStateMachine):
                 course.items[column.title] = course.stable_ids[column.title] = column.id
                 await save_item_rule(self.staff, course.id, GradeItemRule(column.id, item.category))
 
+    async def _complete_copies(self, course: Course) -> None:
+        """Some copies wait for a release preview, such as that of a partner who is no longer exempt."""
+        essay = course.model.items["essay"]
+        if any(work.submitter for work in essay.work.values()):
+            await preview_release(self.staff, assignment=course.items["essay"])
+            essay.copy_grades(course.model.students)
+
     async def _has_synced(self) -> bool:
         return not await self.staff.uncommitted_ids()
 
@@ -1128,6 +1187,7 @@ class SchoolYear(RuleBasedStateMachine):
         if title != "oral":
             preview = (await preview_release(self.staff, assignment=number)).only_for(students)
             students = {line.row.student for line in preview.lines if line.will_release}
+            course.model.items[title].copy_grades(course.model.students)
         async with self._previewed(course, changes.release_drafts(number, students)):
             if preview is None:
                 await editing.release_manual_grades(
@@ -1207,7 +1267,13 @@ class SchoolYear(RuleBasedStateMachine):
         number = (await courses.create_course(staff, COURSE)).record_id
         for title in ("essay", "report", "debate"):
             content = Assignment(
-                title, "Write.", None, self._evening(ITEMS[title].due), staff.zone, ITEMS[title].points
+                title,
+                "Write.",
+                None,
+                self._evening(ITEMS[title].due),
+                staff.zone,
+                ITEMS[title].points,
+                allows_partners=title == "essay",
             )
             if ITEMS[title].is_topic:
                 content = replace(content, submission_type=SubmissionType.DISCUSSION)

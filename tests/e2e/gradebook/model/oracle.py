@@ -81,6 +81,10 @@ Grade = tuple[Score, ...]
 """The scores of which the best counts. Only a quiz has several."""
 
 
+def _rounded(grade: Grade) -> Grade:
+    return tuple(Score(round_half_up(points), day) for points, day in grade)
+
+
 @dataclass
 class Work:
     """One student's state in one item. `days` has the day of each submission."""
@@ -107,6 +111,11 @@ class Work:
     released: Grade = ()
     reopened_day: int = 0
     """When a reopened attempt was last submitted. That can be marked late, but costs no points."""
+    submitter: str = ""
+    """The student whose confirmed partner this one is. Both then have the same list of `days`."""
+    is_copy: bool = False
+    awaits_copy: bool = False
+    """When the partner was confirmed, they had no grade or a zero for missing work. That is still so."""
 
     @property
     def last_day(self) -> Fraction | int | None:
@@ -130,6 +139,9 @@ class Work:
         self.script = letter + self.script[1:]
 
     def submit(self, day: int) -> None:
+        if self.submitter:
+            self.submitter = ""
+            self.days = []
         self.days.append(day)
         self.undecided = []
 
@@ -195,7 +207,34 @@ class Item:
         work = self.work[student]
         if work.selection is not None and points != work.draft[0].points:
             work.adjustment = points - self._rubric_total(work)
+        if _rounded(work.draft) != (Score(points, day),):
+            work.is_copy = work.awaits_copy = False
         work.draft = (Score(points, day),)
+
+    def confirm_partner(self, submitter: str, partner: str) -> None:
+        work = self.work[partner]
+        work.submitter = submitter
+        work.days = self.work[submitter].days
+        work.awaits_copy = not work.draft or work.has_stale_zero
+
+    def remove_partner(self, partner: str) -> None:
+        work = self.work[partner]
+        work.submitter = ""
+        work.days = []
+        if work.is_copy and work.draft != work.released:
+            work.draft = _rounded(work.released)
+            work.is_copy = False
+
+    def copy_grades(self, enrolled: set[str]) -> None:
+        """Give partners their submitter's draft, if it is for the work and they have no separate grade."""
+        for work in (self.work[student] for student in enrolled):
+            if not work.submitter or work.exempt or not (work.is_copy or work.awaits_copy):
+                continue
+            grade = _rounded(self.work[work.submitter].draft)
+            is_valid = grade and grade[0].day is not None and grade[0].points <= self.points
+            if is_valid and grade != _rounded(work.draft):
+                work.draft = grade
+                work.is_copy = True
 
     def accept(self, student: str, share: Fraction | None) -> None:
         """Take over a share of the maximum, or an exemption, from another course."""

@@ -307,7 +307,60 @@ def test_quiz_with_new_questions_counts_as_before(state: SchoolYear, scheduled: 
     state.check()
 
 
-def test_grades_survive_passphrase_resets(state: SchoolYear) -> None:
+def start_pair_work(state: SchoolYear) -> None:
+    """In a copied course, Yusuf has a zero for missing work when Mia submits late for both."""
+    state.start(Scheme(), terms=CALENDARS[0])
+    state.copy_course("mia", shift=False)
+    state.change_class("yusuf", 1)
+    state.wait(1)
+    state.work_together("mia", confirm=False)
+    state.grade("mia", "essay", 90)
+    state.check()
+    state.grade("yusuf", "essay", 0, release=True)
+    state.work_together("mia")
+    state.check()
+    state.release("yusuf", "essay")
+
+
+def finish_pair_work(state: SchoolYear) -> None:
+    state.check(everything=True)
+    steps: tuple[Callable[[], object], ...] = (
+        lambda: state.issue_term_grade("yusuf", "T1"),
+        lambda: state.regrade("mia", "essay", 100),
+        lambda: state.extend("yusuf", "essay", 1),
+        lambda: state.wait(1),
+        lambda: state.submit("mia", "essay"),
+        lambda: state.choose_version("mia", "essay", 1),
+        lambda: state.release("yusuf", "essay"),
+        lambda: state.remove_partner_of("mia"),
+        lambda: state.work_together("mia"),
+        lambda: state.submit("yusuf", "essay"),
+        lambda: state.regrade("mia", "essay", 33),
+        lambda: state.regrade("yusuf", "essay", 90),
+        lambda: state.choose_version("yusuf", "essay", 0),
+    )
+    for step in steps:
+        step()
+        state.check()
+
+
+def test_partners_share_work_and_grades(state: SchoolYear) -> None:
+    start_pair_work(state)
+    finish_pair_work(state)
+
+
+Story = Callable[[SchoolYear], None]
+STORIES = pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        pytest.param(play_first_term, play_second_term, id="terms"),
+        pytest.param(start_pair_work, finish_pair_work, id="partners", marks=pytest.mark.slow),
+    ],
+)
+
+
+@STORIES
+def test_grades_survive_passphrase_resets(state: SchoolYear, before: Story, after: Story) -> None:
     async def reset_students() -> None:
         school, admin = state.room.school, state.room.admin
         for person in await people.list_accounts(admin):
@@ -316,9 +369,9 @@ def test_grades_survive_passphrase_resets(state: SchoolYear) -> None:
                 state.students[person.username] = await school.first_sign_in(school.nodes[0], invitation)
         await Rewrapper(state.staff).run()
 
-    play_first_term(state)
+    before(state)
     state.run(reset_students())
-    play_second_term(state)
+    after(state)
 
 
 def test_grades_entered_offline_follow_changes_made_at_school(state: SchoolYear) -> None:
@@ -341,7 +394,8 @@ def test_grades_entered_offline_follow_changes_made_at_school(state: SchoolYear)
         play_second_term(state)
 
 
-def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path) -> None:
+@STORIES
+def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path, before: Story, after: Story) -> None:
     room, school = state.room, state.room.school
     (node,) = create_demo_nodes(tmp_path, ("new",), command=school.nodes[0].command)
 
@@ -362,11 +416,11 @@ def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path) -> None:
         state.students = {name: await sign_in(school, name, node) for name in state.students}
 
     with closing(node):
-        play_first_term(state)
+        before(state)
         state.hold_grade("mia", "essay", 33)
         state.run(move_to_new_computer())
         state.decide_held_grade("mia", "essay", 33, accepted=True)
-        play_second_term(state)
+        after(state)
 
 
 def test_same_points_for_a_new_version_can_be_released(state: SchoolYear) -> None:

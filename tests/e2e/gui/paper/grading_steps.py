@@ -129,8 +129,8 @@ async def release_grades(story: PaperStory) -> None:
     await omar.click("grading.release")
     await omar.wait_for_text("29 will be released now, 1 skipped.")
     lines = read_table(await omar.find("release.lines"))
-    skipped = {name: reason for name, _grade, state, reason, _feedback in lines if state == "Skipped"}
-    assert skipped == {ABSENT: "absent"}
+    assert len(lines) == 29
+    assert ABSENT not in [line[0] for line in lines]
     await story.photograph("release", omar)
     await omar.confirm("release")
     await _check_grades(story)

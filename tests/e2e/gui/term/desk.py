@@ -7,7 +7,6 @@ from PySide6.QtCore import QModelIndex, QPoint, Qt
 from PySide6.QtWidgets import (
     QAbstractButton,
     QApplication,
-    QDateTimeEdit,
     QDialog,
     QScrollArea,
     QTableView,
@@ -134,14 +133,9 @@ class Desk(GuiDriver):
         await self.settle()
 
     async def set_date(self, name: str, day: date) -> None:
-        """Step through a date field's weekday, day, month and year with the arrow keys."""
-        field: QDateTimeEdit = await self.find(name)
-        old = field.date()
-        await self.click_at(field, QPoint(20, field.height() // 2))
-        keys = ["Home"]
-        for steps in (day.day - old.day(), day.month - old.month(), day.year - old.year()):
-            keys += ["Tab", *abs(steps) * ["Up" if steps > 0 else "Down"]]
-        await self.press_keys(*keys)
+        """Type a day over a date field's text. The field keeps its time."""
+        field = await self.find(name)
+        await self.fill(name, day.isoformat())
         await eventually(lambda: field.date().toPython() == day, f"{day} in {name}")
 
     async def confirm(self, dialog: str) -> None:

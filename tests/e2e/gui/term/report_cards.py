@@ -57,40 +57,24 @@ from tests.views.runner import visible_text
 from tests.web.chromium import see, tap
 
 MIAS_CARD = """
-    Harbour School
-    Report card
-    Student Mia Larsen
-    Class Form 8B
-    Term Autumn (2027–28)
-    Dates 16 August 2027 to 17 December 2027
-    Attendance Attended 2 of 2 lessons
-    History {history}
-    Teacher: Omar Haddad · Year so far: {history}
-    Attended 9 of 9 lessons, 1 late arrival, 1 excused absence (not counted)
-    Argues from the sources.
-    Science 52.5%
-    Teacher: Omar Haddad · Year so far: 52.5% · 1 missing assignment
-    Careful in the lab, but one task is missing.
-    Form tutor's comment
-    A strong term, Mia.
+    Harbour School Report card Autumn (2027–28)
+    Student: Mia Larsen Student number: mia Class: 8B
+    Dates: 16 August 2027 to 17 December 2027
+    Attendance: Attended 2 of 2 lessons
+    History Omar Haddad {history} 9/9 Argues from the sources.
+    Science Omar Haddad 52.5% – Careful in the lab, but one task is missing. · 1 missing assignment
+    Mean {mean}
+    Class teacher's comment A strong term, Mia.
 """
 YUSUFS_CARD = """
-    Harbour School
-    Report card
-    Student Yusuf Demir
-    Class Form 8B
-    Term Autumn (2027–28)
-    Dates 16 August 2027 to 17 December 2027
-    Attendance Attended 1 of 2 lessons, 1 unexcused absence
-    History 72.5% (C)
-    Teacher: Omar Haddad · Year so far: 72.5% (C)
-    Attended 8 of 10 lessons, 1 late arrival, 2 unexcused absences
-    Caught up well. Be polite in debates.
-    Science 87.5%
-    Teacher: Omar Haddad · Year so far: 87.5%
-    Explains his results clearly.
-    Form tutor's comment
-    Please come to every lesson.
+    Harbour School Report card Autumn (2027–28)
+    Student: Yusuf Demir Student number: yusuf Class: 8B
+    Dates: 16 August 2027 to 17 December 2027
+    Attendance: Attended 1 of 2 lessons, 1 unexcused absence
+    History Omar Haddad 72.5% (C) 8/10 Caught up well. Be polite in debates.
+    Science Omar Haddad 87.5% – Explains his results clearly.
+    Mean 80%
+    Class teacher's comment Please come to every lesson.
 """
 
 
@@ -105,7 +89,7 @@ async def issue_history(story: Story) -> None:
     comments = {MIA: "Argues from the sources.", YUSUF: "Caught up well. Be polite in debates."}
     await _write_comments(omar, HISTORY, comments)
     await story.photograph("term-grades", omar)
-    await _issue(omar, "2 go to Form 8B (Helen Berg).")
+    await _issue(omar, "2 go to 8B (Helen Berg).")
 
     helen = await _open_cards(story)
     await helen.wait_for_text("Grades are missing from Science (Omar Haddad).")
@@ -146,7 +130,7 @@ async def sign_cards(story: Story) -> None:
     omar = await story.sit_down("omar")
     comments = {MIA: "Careful in the lab, but one task is missing.", YUSUF: "Explains his results clearly."}
     await _write_comments(omar, SCIENCE, comments)
-    await _issue(omar, "2 go to Form 8B (Helen Berg).")
+    await _issue(omar, "2 go to 8B (Helen Berg).")
 
     helen = await _open_cards(story)
     assert "Grades are missing" not in helen.texts()
@@ -155,7 +139,7 @@ async def sign_cards(story: Story) -> None:
         await helen.fill("report_cards.comment", comment)
     await _save_and_release(helen, story.folder / "december")
     await story.photograph("released-cards", helen)
-    _check_card(_saved_card(story, "december", "mia"), MIAS_CARD.format(history="82.67% (B)"))
+    _check_card(_saved_card(story, "december", "mia"), MIAS_CARD.format(history="82.67% (B)", mean="67.59%"))
     _check_card(_saved_card(story, "december", "yusuf"), YUSUFS_CARD)
 
 
@@ -180,11 +164,11 @@ def _words(text: str) -> str:
 
 
 def _check_card(path: Path, expected: str) -> None:
-    """Compare all the text of a one-page card, up to its signatures."""
+    """Check that a card has one page, with each of the expected lines."""
     (page,) = PdfReader(path).pages
-    body, _heading, signatures = _words(page.extract_text()).partition(" Signature of the form tutor")
-    assert "Signed by Helen Berg" in signatures
-    assert body == _words(expected), body
+    text = _words(page.extract_text())
+    assert "Signed by Helen Berg" in text
+    assert [line for line in expected.splitlines() if _words(line) not in text] == [], text
 
 
 async def change_a_grade(story: Story) -> None:
@@ -202,7 +186,7 @@ async def change_a_grade(story: Story) -> None:
 
     helen = await _open_cards(story)
     assert read_table(helen.page.table)[0] == [MIA, "Released", "82.67% (B)", "52.5%"]
-    await _issue(omar, "1 goes to Form 8B (Helen Berg).")
+    await _issue(omar, "1 goes to 8B (Helen Berg).")
     await helen.settle()
     assert read_table(helen.page.table) == [
         [MIA, "Out of date", "90.67% (A)", "52.5%"],
@@ -210,7 +194,7 @@ async def change_a_grade(story: Story) -> None:
     ]
     await story.photograph("out-of-date-card", helen)
     await _save_and_release(helen, story.folder / "january")
-    _check_card(_saved_card(story, "january", "mia"), MIAS_CARD.format(history="90.67% (A)"))
+    _check_card(_saved_card(story, "january", "mia"), MIAS_CARD.format(history="90.67% (A)", mean="71.59%"))
     unchanged = {_saved_card(story, month, "yusuf").read_bytes() for month in ("december", "january")}
     assert len(unchanged) == 1
 

@@ -12,7 +12,7 @@ from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.courses.courses import Course
 from tests.e2e.gui.term.desk import Desk
 from tests.e2e.gui.term.story import Story
-from tests.e2e.gui.term.tasks import FORM, HISTORY, NOTHING, SCIENCE, TYPED, december, set_work
+from tests.e2e.gui.term.tasks import HISTORY, NOTHING, SCIENCE, TYPED, december, set_work
 from tests.gateway.support import enable_gateway
 from tests.support.name_order import sort_by_first_name
 from tests.web.chromium import see
@@ -33,7 +33,7 @@ async def create_school(story: Story) -> None:
     ]
     students = (mia.person.number, yusuf.person.number)
     await save_cohort(ines, title="8B", added=students)
-    for teacher, title, code in ((omar, HISTORY, "HIS-8"), (omar, SCIENCE, "SCI-8"), (helen, FORM, "8B")):
+    for teacher, title, code in ((omar, HISTORY, "HIS-8"), (omar, SCIENCE, "SCI-8")):
         created = await create_course(teacher, Course(title, code, ""))
         await enrol(teacher, course=created.record_id, students=students)
     await enable_gateway(ines, story.gateway.url)
@@ -47,7 +47,7 @@ async def create_school(story: Story) -> None:
 async def define_terms(story: Story) -> None:
     """The administrator defines two terms."""
     ines = await story.sit_down("ines")
-    await ines.click("nav.settings")
+    await ines.click("nav.school_settings")
     await ines.click("settings.terms")
     for number, (name, first_day, last_day) in enumerate(TERMS):
         await ines.click("terms.add")
@@ -58,16 +58,18 @@ async def define_terms(story: Story) -> None:
     await ines.confirm("terms")
 
 
-async def choose_tutor_group(story: Story) -> None:
-    """The administrator makes the head of year's course the tutor group of the class."""
+async def choose_class_teacher(story: Story) -> None:
+    """The administrator makes the head of year the class teacher."""
     ines = await story.sit_down("ines")
     await ines.click("nav.people")
     await ines.click("people.classes")
     await ines.select_row(await ines.find("classes.table"), "8B")
-    await ines.click("classes.tutor_group")
-    await ines.choose("tutor_group.course", "Form 8B (Helen Berg)")
-    await ines.confirm("tutor_group")
-    await story.photograph("tutor-group", ines)
+    await ines.click("classes.teacher")
+    await ines.settle()
+    await ines.fill("class_teachers.search", "Helen")
+    await ines.click("class_teachers.all")
+    await ines.confirm("class_teachers")
+    await story.photograph("class-teacher", ines)
     await ines.confirm("classes")
 
 
@@ -112,4 +114,4 @@ async def plan_work(story: Story) -> None:
     await story.photograph("plan", omar)
 
 
-STEPS = (create_school, define_terms, choose_tutor_group, set_grading_schemes, plan_work)
+STEPS = (create_school, define_terms, choose_class_teacher, set_grading_schemes, plan_work)

@@ -16,7 +16,7 @@ MIA = "Mia Larsen"
 YUSUF = "Yusuf Demir"
 HISTORY = "History"
 SCIENCE = "Science"
-FORM = "Form 8B"
+FORM = "8B"
 
 TYPED = "A typed answer"
 NOTHING = "Nothing"

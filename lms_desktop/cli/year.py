@@ -1,0 +1,177 @@
+"""`lms-desktop year start`: does what the Start next year page does."""
+
+import argparse
+from collections.abc import Iterable, Sequence
+
+from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
+from lms_desktop.cli.signed_in import add_command, run_signed_in
+from lms_desktop.client.courses.years import describe_year, load_years, match_year
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.rollover.planning import (
+    Progression,
+    RolloverChoices,
+    RolloverPlan,
+    RolloverState,
+    can_teach,
+    plan_rollover,
+)
+from lms_desktop.client.rollover.starting import check_rollover, load_rollover, start_next_year
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Start a school year, and return 0 or an `ExitStatus`."""
+    parser = argparse.ArgumentParser(prog="lms-desktop year")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    command = add_command(commands, "start", _("start the next school year"), _start, has_dry_run=True)
+    command.add_argument("name", metavar="YEAR", help=_("the name of the new year, such as 2027-28"))
+    for flag, metavar, summary in (
+        ("--move", "OLD=NEW", _("what a class becomes, or nothing if its students leave")),
+        ("--teachers", "COURSE=USERNAMES", _("who teaches a course, or nobody to leave it out")),
+        ("--class-teachers", "CLASS=USERNAMES", _("the class teachers of a new class")),
+    ):
+        command.add_argument(
+            flag, type=_parse_pair, action="append", default=[], metavar=metavar, help=summary
+        )
+    for flag, summary in (
+        ("--repeats", _("a student who repeats the year")),
+        ("--leaves", _("a student who leaves the school")),
+        ("--moves-up", _("a student who moves up after all")),
+    ):
+        command.add_argument(flag, action="append", default=[], metavar="USERNAME", help=summary)
+    command.add_argument(
+        "--finish", action="store_true", help=_("also finish the old year, and deactivate its leavers")
+    )
+    command.add_argument(
+        "--remove-leavers",
+        type=int,
+        default=0,
+        metavar="MAX",
+        help=_("the most leavers that --finish may deactivate"),
+    )
+    return run_signed_in(parse_arguments(parser, arguments))
+
+
+def _parse_pair(text: str) -> tuple[str, str]:
+    name, _equals, value = text.rpartition("=")
+    if not name:
+        raise argparse.ArgumentTypeError(_("Write NAME=VALUE."))
+    return name, value
+
+
+async def _start(session: Session, options: argparse.Namespace) -> CommandReport:
+    if session.person.role is not Role.ADMINISTRATOR:
+        raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
+    state = await _load_state(session, options.name)
+    plan = plan_rollover(state, _read_choices(state, options))
+    await check_rollover(session, plan)
+    if plan.finishes and len(plan.leavers) > options.remove_leavers:
+        message = _("Nothing was changed, because the number of leavers is {count} and the limit is {limit}.")
+        raise InvalidInputError(
+            message.format(count=len(plan.leavers), limit=options.remove_leavers),
+            hint=_("Check them in a dry run without --finish, then raise --remove-leavers."),
+        )
+    problems = plan.unstaffed
+    if not options.dry_run:
+        problems = await start_next_year(session, plan, on_progress=show_progress)
+    error = None
+    if problems:
+        error = ExitError(
+            ExitStatus.INCOMPLETE,
+            _("Part of the new year is still to do"),
+            hint=_("Correct the problems that are listed, then run the same command again."),
+        )
+    return CommandReport({**_as_json(plan), "problems": problems}, _describe(plan) + problems, error)
+
+
+async def _load_state(session: Session, name: str) -> RolloverState:
+    """Load the rollover into the named year. The name keeps a repetition from starting a second year."""
+    years = await load_years(session)
+    named = match_year(years, name)
+    earlier = [year for year in years if named and year.first < named.first]
+    state = await load_rollover(session, earlier[-1].id if earlier else 0)
+    if match_year([state.new.year], name) is None:
+        raise InvalidInputError(
+            _("The next school year is called {year}.").format(year=state.new.year.name),
+            hint=_("Use that name, or first add the year to the school calendar."),
+        )
+    return state
+
+
+def _find_id(name: str, candidates: Iterable[tuple[str, int]]) -> int:
+    matches = {number for text, number in candidates if text.casefold() == name.strip().casefold()}
+    if len(matches) != 1:
+        raise InvalidInputError(
+            _("This does not identify one class, course or person of the old year."),
+            location=name,
+            hint=_("Check it in a dry run. New teachers must sign in once first."),
+        )
+    return matches.pop()
+
+
+def _read_choices(state: RolloverState, options: argparse.Namespace) -> RolloverChoices:
+    default = plan_rollover(state, RolloverChoices())
+    classes = [(row.title, row.cohort) for row in state.old.cohorts]
+    students = [(each.account.username, each.account.person) for each in default.students]
+    students += [(row.username, row.person) for row in state.accounts.values() if not row.active]
+    staff = [(row.username, row.person) for row in state.accounts.values() if can_teach(row)]
+    courses = [
+        (name, each.old.course)
+        for each in default.courses
+        for name in (each.old.content.code, each.old.content.title, str(each.old.course))
+    ]
+    teachers = {}
+    for pairs, candidates in ((options.teachers, courses), (options.class_teachers, classes)):
+        for name, usernames in pairs:
+            people = {_find_id(username, staff) for username in usernames.split(",") if username}
+            teachers[_find_id(name, candidates)] = tuple(sorted(people))
+    return RolloverChoices(
+        classes={_find_id(old, classes): new for old, new in options.move},
+        students={
+            _find_id(name, students): choice
+            for choice in Progression
+            for name in getattr(options, choice.value)
+        },
+        teachers=teachers,
+        finish=options.finish,
+    )
+
+
+def _as_json(plan: RolloverPlan) -> dict[str, object]:
+    accounts = plan.state.accounts
+    return {
+        "year": plan.year.name,
+        "finishes": plan.finishes,
+        "unsigned_cards": sum(cards.count for cards in plan.state.unsigned_cards),
+        "classes": {each.old.title: each.becomes or None for each in plan.classes},
+        "repeaters": [
+            each.account.username for each in plan.students if each.progression is Progression.REPEATS
+        ],
+        "leavers": [account.username for account in plan.leavers],
+        "courses": [
+            {
+                "title": each.old.content.title,
+                "teachers": [accounts[person].username for person in each.teachers],
+                "status": each.status.value,
+            }
+            for each in plan.courses
+        ],
+    }
+
+
+def _describe(plan: RolloverPlan) -> list[str]:
+    lines = [*plan.unfinished_work, describe_year(plan.year)]
+    lines += [f"  {term.name}: {term.first_day} – {term.last_day}" for term in plan.terms]
+    lines += [f"{each.old.title} -> {each.becomes or _('They leave the school')}" for each in plan.classes]
+    labels = {Progression.REPEATS: _("Repeats"), Progression.LEAVES: _("Leaves")}
+    for student in plan.students:
+        if student.progression in labels:
+            lines.append(
+                f"{labels[student.progression]}: {student.account.name} ({student.account.username})"
+            )
+    for course in plan.courses:
+        lines.append(
+            f"{course.status.label}: {course.old.content.title} · {plan.state.names(course.teachers)}"
+        )
+    return [*lines, plan.summary]

@@ -1,0 +1,59 @@
+"""Loads the issued term grades that take the place of calculated term totals.
+
+An issued grade does so if its term is closed, or if the teacher typed it over the total. Staff read the
+reports themselves. A student reads an `IssuedGrade`, which leaves out the comment until the card is released.
+"""
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from lms_desktop.assessment.term_totals import IssuedTotal
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.records import decrypt_records
+from lms_desktop.client.session import Role, Session
+from lms_desktop.school.records import RecordRow
+from lms_desktop.school.report_cards.closed_terms import list_closed_terms
+from lms_desktop.school.report_cards.term_reports import (
+    REPORT_TYPES,
+    IssuedGrade,
+    TermReport,
+    list_current_reports,
+    list_issued_grades,
+)
+
+
+async def decrypt_reports(
+    session: Session, rows: Sequence[RecordRow]
+) -> list[TermReport | CannotDecryptError]:
+    """Decrypt reports and corrections as staff, and return the content or error of each row."""
+    contents: dict[int, TermReport | CannotDecryptError] = {}
+    for kind in REPORT_TYPES:
+        own = [row for row in rows if row.type == kind.TYPE]
+        contents.update(
+            zip((row.item for row in own), await decrypt_records(session, own, kind), strict=True)
+        )
+    return [contents[row.item] for row in rows]
+
+
+async def load_issued_totals(
+    session: Session, course_id: int, students: tuple[int, ...]
+) -> dict[int, list[IssuedTotal]]:
+    """Return the totals by student. One that cannot be decrypted is marked unreadable."""
+    if not session.supports(IssuedGrade):
+        return {}
+    if session.person.role is Role.STUDENT:
+        rows = await session.query(list_issued_grades, course_id, students)
+        grades = await decrypt_records(session, rows, IssuedGrade)
+    else:
+        rows = await session.query(list_current_reports, course_id, students)
+        reports = await decrypt_reports(session, rows)
+        grades = [report.for_student() if isinstance(report, TermReport) else report for report in reports]
+    closed_at = {row.term: row.timestamp for row in await session.query(list_closed_terms)} if rows else {}
+    totals = defaultdict(list)
+    for row, grade in zip(rows, grades, strict=True):
+        if isinstance(grade, CannotDecryptError):
+            totals[row.student].append(IssuedTotal(row.slot, unreadable=True))
+        elif grade.is_override or row.slot in closed_at:
+            since = row.timestamp if grade.is_override else max(row.timestamp, closed_at[row.slot])
+            totals[row.student].append(IssuedTotal(row.slot, grade.total.percent, grade.total.label, since))
+    return totals

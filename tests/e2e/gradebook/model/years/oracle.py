@@ -1,0 +1,461 @@
+"""Predicts a school's classes, totals, attendance, cards and key holders, without using the product.
+
+Two rules decide most of it. A closed term changes only through a correction or an erasure, and a question
+about a date is answered with that date's membership. Totals are in hundredths of a per cent.
+"""
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from datetime import date
+from fractions import Fraction
+from functools import singledispatchmethod
+from typing import NamedTuple
+
+from tests.e2e.gradebook.model.oracle import round_half_up
+from tests.e2e.gradebook.model.years import actions
+from tests.e2e.gradebook.model.years.actions import (
+    DAY,
+    Assignment,
+    Course,
+    Dates,
+    Group,
+    Mark,
+    SchoolClass,
+    Term,
+)
+
+NEXT_CLASS = {"7A": "8A", "8A": None}
+"""The class to which each class moves up. The students of the last one leave."""
+
+
+class Attendance(NamedTuple):
+    present: int = 0
+    late: int = 0
+    absent: int = 0
+    excused: int = 0
+
+
+class Report(NamedTuple):
+    """A term grade as it was issued."""
+
+    calculated: int | None
+    override: int | None
+    year_so_far: int | None
+    missing: int
+    attendance: Attendance
+
+    @property
+    def total(self) -> int | None:
+        return self.calculated if self.override is None else self.override
+
+
+class Card(NamedTuple):
+    """A signed card. Its dictionaries are keyed by course title.
+
+    Attributes:
+        reports: None stands for "No grade yet".
+        earlier: The totals that were issued in the year's earlier terms.
+    """
+
+    name: str
+    class_title: str
+    teachers: dict[str, str]
+    reports: dict[str, Report | None]
+    earlier: dict[str, tuple[int | None, ...]]
+    attendance: Attendance
+
+
+@dataclass
+class Book:
+    """A course's content and grades. `issuers` has the teacher who issued each of `reports`."""
+
+    assignments: tuple[Assignment, ...] = ()
+    term_weights: tuple[int, ...] | None = None
+    missing_as_zero: bool = False
+    points: dict[tuple[Assignment, str], int] = field(default_factory=dict)
+    reports: dict[tuple[Term, str], Report] = field(default_factory=dict)
+    issuers: dict[tuple[Term, str], str] = field(default_factory=dict)
+
+
+def class_of(group: Group) -> SchoolClass:
+    return group.school_class if isinstance(group, Course) else group
+
+
+class Oracle:
+    """The school as it should be after the actions that `apply` has been given.
+
+    Attributes:
+        closed: Everyone's name at the closing of each closed term.
+        periods: When each student belonged to a class, and so to its courses.
+        suspended: The students who left a class by being deactivated. They stay on its list.
+        cards: Every version of a student's card for a term, oldest first.
+    """
+
+    def __init__(self) -> None:
+        self.today = date.min
+        self.terms: dict[Term, Dates] = {}
+        self.closed: dict[Term, dict[str, str]] = {}
+        self.finished: set[int] = set()
+        self.names: dict[str, str] = {}
+        self.staff: list[str] = []
+        self.inactive: set[str] = set()
+        self.erased: set[str] = set()
+        self.keeper: str | None = None
+        self.teachers: dict[Group, str] = {}
+        self.periods: dict[SchoolClass, dict[str, list[Dates]]] = {}
+        self.suspended: defaultdict[SchoolClass, set[str]] = defaultdict(set)
+        self.books: dict[Course, Book] = {}
+        self.marks: defaultdict[tuple[Group, str], dict[date, Mark]] = defaultdict(dict)
+        self.cards: dict[tuple[Term, str], list[Card]] = {}
+
+    # People and classes
+
+    @property
+    def students(self) -> list[str]:
+        return [person for person in self.names if person not in self.staff]
+
+    def terms_of(self, year: int) -> list[Term]:
+        return [term for term in self.terms if term.year == year]
+
+    def classes(self, year: int) -> list[SchoolClass]:
+        return sorted(school_class for school_class in self.periods if school_class.year == year)
+
+    def courses(self, year: int) -> list[Course]:
+        return sorted(course for course in self.books if course.year == year)
+
+    def members(self, group: Group, day: date = date.max) -> list[str]:
+        """Return the students on a day or, by default, those who have not left."""
+        periods = self.periods[class_of(group)]
+        return [student for student in periods if any(own.contains(day) for own in periods[student])]
+
+    def term_class(self, student: str, term: Term) -> SchoolClass | None:
+        """Return the class that makes a student's card, which is her last class during the term."""
+        if student in self.erased:
+            return None
+        for course in self.courses(term.year):
+            if term in self.closed and (term, student) in self.books[course].reports:
+                return course.school_class
+        dates = self.terms[term]
+        overlapping = [
+            (period.last, school_class)
+            for school_class in self.classes(term.year)
+            for period in self.periods[school_class].get(student, ())
+            if period.first <= dates.last and dates.first <= period.last
+        ]
+        return max(overlapping)[1] if overlapping else None
+
+    def term_students(self, group: Group, term: Term) -> list[str]:
+        return [student for student in self.students if self.term_class(student, term) == class_of(group)]
+
+    def key_holders(self, group: Group) -> set[str]:
+        """Return who can read what is written in a class or course from now on."""
+        if self.keeper and isinstance(group, SchoolClass):
+            return {self.teachers[group], self.keeper}
+        return {self.teachers[group]}
+
+    # Totals and attendance
+
+    def due(self, year: int, assignment: Assignment) -> date:
+        return self.terms[Term(year, assignment.term_number)].first + assignment.due_after * DAY
+
+    def attendance(self, group: Group, term: Term, student: str) -> Attendance:
+        counts: Counter[str] = Counter(
+            mark
+            for day, mark in self.marks[group, student].items()
+            if self.terms[term].contains(day) and student in self.members(group, day)
+        )
+        return Attendance(**counts)
+
+    def term_total(self, course: Course, term: Term, student: str) -> int | None:
+        report = self.books[course].reports.get((term, student))
+        if report and (term in self.closed or report.override is not None):
+            return report.total
+        return self._calculate(course, term, student)
+
+    def year_total(self, course: Course, student: str) -> int | None:
+        totals = [self.term_total(course, term, student) for term in self.terms_of(course.year)]
+        return self._weigh(course, totals)
+
+    def _missing(self, course: Course, term: Term, student: str) -> list[Assignment]:
+        book = self.books[course]
+        return [
+            assignment
+            for assignment in book.assignments
+            if assignment.term_number == term.number
+            and (assignment, student) not in book.points
+            and self.due(course.year, assignment) < self.today
+            and student in self.members(course, self.due(course.year, assignment))
+        ]
+
+    def _calculate(self, course: Course, term: Term, student: str) -> int | None:
+        book = self.books[course]
+        scores = {
+            assignment: points
+            for (assignment, owner), points in book.points.items()
+            if owner == student and assignment.term_number == term.number
+        }
+        if book.missing_as_zero:
+            scores |= dict.fromkeys(self._missing(course, term, student), 0)
+        possible = sum(assignment.points for assignment in scores)
+        return round_half_up(Fraction(10_000 * sum(scores.values()), possible)) if scores else None
+
+    def _weigh(self, course: Course, totals: list[int | None]) -> int | None:
+        """Return the weighted mean of the totals of a year's first terms."""
+        weights = self.books[course].term_weights or [1] * len(totals)
+        pairs = [(weight, total) for weight, total in zip(weights, totals, strict=False) if total is not None]
+        whole = sum(weight for weight, _total in pairs)
+        return (
+            round_half_up(Fraction(sum(weight * total for weight, total in pairs), whole)) if pairs else None
+        )
+
+    def _current_report(self, course: Course, term: Term, student: str, override: int | None) -> Report:
+        calculated = self._calculate(course, term, student)
+        totals = [
+            self.term_total(course, earlier, student) for earlier in self.terms_of(term.year)[: term.number]
+        ]
+        totals.append(calculated if override is None else override)
+        return Report(
+            calculated=calculated,
+            override=override,
+            year_so_far=self._weigh(course, totals),
+            missing=len(self._missing(course, term, student)),
+            attendance=self.attendance(course, term, student),
+        )
+
+    def _current_card(self, school_class: SchoolClass, term: Term, student: str) -> Card:
+        attendance = self.attendance(school_class, term, student)
+        names = self.names | self.closed.get(term, {})
+        card = Card(names[student], school_class.title, {}, {}, {}, attendance)
+        for course, book in self.books.items():
+            if course.school_class == school_class:
+                earlier = [
+                    book.reports.get((Term(term.year, number), student)) for number in range(term.number)
+                ]
+                issuer = book.issuers.get((term, student))
+                card.teachers[course.title] = names[issuer] if issuer else self.names[self.teachers[course]]
+                card.reports[course.title] = book.reports.get((term, student))
+                card.earlier[course.title] = tuple(report.total if report else None for report in earlier)
+        return card
+
+    # Actions
+
+    @singledispatchmethod
+    def apply(self, action: actions.Action) -> None:
+        """Change the prediction as `action` should change the school."""
+        raise NotImplementedError(action)
+
+    @apply.register
+    def _change_nothing(
+        self, action: actions.Check | actions.CheckDocuments | actions.Refused | actions.ResetPassphrase
+    ) -> None:
+        pass
+
+    @apply.register
+    def _go_to(self, action: actions.GoTo) -> None:
+        assert action.day >= self.today
+        self.today = action.day
+
+    @apply.register
+    def _add_year(self, action: actions.AddYear) -> None:
+        self.terms |= {Term(action.year, number): dates for number, dates in enumerate(action.terms)}
+
+    @apply.register
+    def _hire(self, action: actions.Hire) -> None:
+        self.names[action.teacher] = action.name
+        self.staff.append(action.teacher)
+
+    @apply.register
+    def _hand_over(self, action: actions.HandOver) -> None:
+        self.inactive.add(action.teacher)
+        for group, teacher in self.teachers.items():
+            if teacher == action.teacher:
+                self.teachers[group] = action.successor
+
+    @apply.register
+    def _set_class_teacher(self, action: actions.SetClassTeacher) -> None:
+        self.teachers[action.school_class] = action.teacher
+
+    @apply.register
+    def _set_records_keeper(self, action: actions.SetRecordsKeeper) -> None:
+        self.keeper = action.person
+
+    @apply.register
+    def _import_roster(self, action: actions.ImportRoster) -> None:
+        for row in action.rows:
+            self.names[row.student] = row.name
+            if row.class_title:
+                self._join(row.student, SchoolClass(action.year, row.class_title))
+
+    @apply.register
+    def _move(self, action: actions.Move) -> None:
+        self._join(action.student, action.target)
+
+    def _join(self, student: str, school_class: SchoolClass) -> None:
+        periods = self.periods.setdefault(school_class, {})
+        if student not in self.members(school_class):
+            self._leave(student, school_class.year)
+            periods.setdefault(student, []).append(Dates(self.today, date.max))
+
+    def _leave(self, student: str, year: int) -> None:
+        for school_class in self.classes(year):
+            if student in self.members(school_class):
+                periods = self.periods[school_class][student]
+                periods[-1] = Dates(periods[-1].first, self.today)
+
+    @apply.register
+    def _correct_dates(self, action: actions.CorrectDates) -> None:
+        self.periods[action.school_class][action.student] = list(action.periods)
+
+    @apply.register
+    def _deactivate(self, action: actions.Deactivate) -> None:
+        self.inactive.add(action.student)
+        for school_class in self.periods:
+            if school_class.year not in self.finished and action.student in self.members(school_class):
+                self._leave(action.student, school_class.year)
+                self.suspended[school_class].add(action.student)
+
+    @apply.register
+    def _reactivate(self, action: actions.Reactivate) -> None:
+        self.inactive.remove(action.student)
+        for school_class, students in self.suspended.items():
+            if school_class.year not in self.finished and action.student in students:
+                students.remove(action.student)
+                self._join(action.student, school_class)
+
+    @apply.register
+    def _erase(self, action: actions.Erase) -> None:
+        student = action.student
+        self.erased.add(student)
+        self.cards = {key: cards for key, cards in self.cards.items() if student not in key}
+        for group in self.teachers:
+            self.marks[group, student].clear()
+        for book in self.books.values():
+            book.points = {key: points for key, points in book.points.items() if student not in key}
+            book.reports = {key: report for key, report in book.reports.items() if student not in key}
+
+    @apply.register
+    def _rename(self, action: actions.Rename) -> None:
+        self.names[action.person] = action.name
+
+    @apply.register
+    def _close_term(self, action: actions.CloseTerm) -> None:
+        self.closed.setdefault(action.term, dict(self.names))
+
+    @apply.register
+    def _start_year(self, action: actions.StartYear) -> None:
+        old_year = action.year - 1
+        self.apply(actions.AddYear(action.year, action.terms))
+        for old_class in self.classes(old_year):
+            new_class = old_class.in_year(action.year)
+            self.periods.setdefault(new_class, {})
+            self.teachers.setdefault(new_class, action.teachers.get(old_class, self.teachers[old_class]))
+        for old_course in self.courses(old_year):
+            new_course = old_course.in_year(action.year)
+            self.books.setdefault(new_course, Book())
+            self.teachers.setdefault(new_course, action.teachers.get(old_course, self.teachers[old_course]))
+        leavers = self._promote(action)
+        if action.finishes:
+            for term in self.terms_of(old_year):
+                self.apply(actions.CloseTerm(term))
+            self.finished.add(old_year)
+            for student in leavers:
+                self.apply(actions.Deactivate(student))
+
+    def _promote(self, action: actions.StartYear) -> list[str]:
+        """Place the students who have no class in the new year yet, and return those who leave."""
+        placed = {student for new_class in self.classes(action.year) for student in self.members(new_class)}
+        leavers = []
+        for old_class in self.classes(action.year - 1):
+            for student in self.members(old_class):
+                if student in placed | self.inactive:
+                    continue
+                title = old_class.title if student in action.repeaters else NEXT_CLASS[old_class.title]
+                if title:
+                    self._join(student, SchoolClass(action.year, title))
+                else:
+                    leavers.append(student)
+        return leavers
+
+    @apply.register
+    def _sign_in(self, action: actions.SignIn) -> None:
+        for course, book in self.books.items():
+            if self.teachers[course] == action.teacher and not book.assignments:
+                self._copy_into(course)
+
+    @apply.register
+    def _copy_course(self, action: actions.CopyCourse) -> None:
+        copy = action.course.in_year(action.course.year + 1)
+        self.teachers[copy] = self.teachers[action.course]
+        self._copy_into(copy)
+
+    def _copy_into(self, course: Course) -> None:
+        source = self.books[course.in_year(course.year - 1)]
+        self.books[course] = Book(source.assignments, source.term_weights, source.missing_as_zero)
+
+    @apply.register
+    def _create_course(self, action: actions.CreateCourse) -> None:
+        self.teachers[action.course] = action.teacher
+        self.books[action.course] = Book(action.assignments)
+
+    @apply.register
+    def _change_settings(self, action: actions.ChangeSettings) -> None:
+        book = self.books[action.course]
+        book.term_weights = action.term_weights
+        book.missing_as_zero = action.missing_as_zero
+
+    @apply.register
+    def _grade(self, action: actions.Grade) -> None:
+        for student, points in action.points.items():
+            self.books[action.course].points[action.assignment, student] = points
+
+    @apply.register
+    def _take_attendance(self, action: actions.TakeAttendance) -> None:
+        for student, mark in action.marks.items():
+            self.marks[action.group, student][self.today] = mark
+
+    @apply.register
+    def _issue_grades(self, action: actions.IssueGrades) -> None:
+        book = self.books[action.course]
+        for student in self.term_students(action.course, action.term):
+            old = book.reports.get((action.term, student))
+            if old and action.term in self.closed:
+                continue
+            override = old.override if old else None
+            if student in action.overrides:
+                override = 100 * action.overrides[student]
+            report = self._current_report(action.course, action.term, student, override)
+            if report != old:
+                book.reports[action.term, student] = report
+                book.issuers[action.term, student] = self.teachers[action.course]
+
+    @apply.register
+    def _resit(self, action: actions.Resit) -> None:
+        book = self.books[action.course]
+        key = (action.term, action.student)
+        override = None if action.percent is None else 100 * action.percent
+        report = self._current_report(action.course, action.term, action.student, override)
+        if override is not None:
+            report = book.reports[key]._replace(override=override, year_so_far=report.year_so_far)
+        book.reports[key] = report
+        book.issuers[key] = self.teachers[action.course]
+
+    @apply.register
+    def _sign_cards(self, action: actions.SignCards) -> None:
+        for student in self.term_students(action.school_class, action.term):
+            card = self._current_card(action.school_class, action.term, student)
+            versions = self.cards.setdefault((action.term, student), [card])
+            signed = versions[-1]
+            if action.term in self.closed:
+                if card.reports != signed.reports:
+                    versions.append(signed._replace(reports=card.reports, earlier=card.earlier))
+            elif card._replace(name=signed.name, teachers=signed.teachers) != signed:
+                versions.append(card)
+
+    @apply.register
+    def _grade_during_closing(self, action: actions.GradeDuringClosing) -> None:
+        self.closed.setdefault(action.term, dict(self.names))
+        self.apply(action.grade)
+
+    @apply.register
+    def _interrupted(self, action: actions.Interrupted) -> None:
+        self.apply(action.action)

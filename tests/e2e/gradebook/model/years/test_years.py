@@ -1,0 +1,33 @@
+"""A small school's records stay right for three years. CONTRIBUTING.md explains how to play other stories."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.gradebook.model.years.actions import Action
+from tests.e2e.gradebook.model.years.oracle import Oracle
+from tests.e2e.gradebook.model.years.simulation import open_school, play
+from tests.e2e.gradebook.model.years.story import write_story
+
+SEEDS = 30
+
+
+async def simulate(folder: Path, story: list[Action]) -> None:
+    async with open_school(folder) as driver:
+        await play(driver, Oracle(), story)
+
+
+def test_three_years_match_the_oracle(tmp_path: Path, seed: int) -> None:
+    asyncio.run(simulate(tmp_path, write_story(seed)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("offset", range(1, SEEDS + 1))
+def test_further_seeds_match_the_oracle(tmp_path: Path, seed: int, offset: int) -> None:
+    asyncio.run(simulate(tmp_path, write_story(seed + offset)))
+
+
+@pytest.mark.slow
+def test_a_school_that_follows_the_guides_matches_the_oracle(tmp_path: Path, seed: int) -> None:
+    asyncio.run(simulate(tmp_path, write_story(seed, follows_guides=True)))

@@ -1,0 +1,29 @@
+"""A folder on another file system, which stands in for a USB stick."""
+
+import os
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+SHARED_MEMORY = Path("/dev/shm")
+
+
+@pytest.fixture
+def stick() -> Iterator[Path]:
+    """An empty folder that is not on the computer's own disk. Rename it to unplug it."""
+    if not os.access(SHARED_MEMORY, os.W_OK):
+        pytest.skip("there is no second file system")
+    with tempfile.TemporaryDirectory(dir=SHARED_MEMORY) as media:
+        folder = Path(media, "STICK")
+        folder.mkdir()
+        yield folder
+
+
+def show_as_removable(monkeypatch: pytest.MonkeyPatch, *folders: Path) -> None:
+    """Make these folders the only mounted drives that this process sees."""
+    partitions = [SimpleNamespace(mountpoint=str(folder), opts="rw,removable") for folder in folders]
+    monkeypatch.setattr(psutil, "disk_partitions", lambda **_options: partitions)
