@@ -2,7 +2,7 @@
 
 `_` translates when it is called, so mark module-level constants with `N_` and pass them to `_` at the point
 of use. A process uses English until it calls `set_language`. The node never does, so its logs are the same
-everywhere.
+everywhere. `override_language` selects another language for one task, such as making a printout.
 
 Formats come from the Unicode CLDR through Babel, which is imported on first use to keep start-up fast.
 """
@@ -11,6 +11,9 @@ import gettext
 import importlib
 import os
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import cache
@@ -43,21 +46,26 @@ class _ActiveLanguage:
 
 
 _active = _ActiveLanguage(SOURCE_LANGUAGE, gettext.NullTranslations())  # replaced atomically
+_override: ContextVar[_ActiveLanguage | None] = ContextVar("language_override", default=None)
+
+
+def _language() -> _ActiveLanguage:
+    return _override.get() or _active
 
 
 def _(message: str) -> str:
     """Translate a message into the active language, falling back to English."""
-    return _active.catalogue.gettext(message) if message else message
+    return _language().catalogue.gettext(message) if message else message
 
 
 def ngettext(singular: str, plural: str, n: int) -> str:
     """Translate a message with plural forms: `ngettext("{n} day", "{n} days", n).format(n=n)`."""
-    return _active.catalogue.ngettext(singular, plural, n)
+    return _language().catalogue.ngettext(singular, plural, n)
 
 
 def pgettext(context: str, message: str) -> str:
     """Translate one sense of a message that has several: `pgettext("status", "Open")`."""
-    return _active.catalogue.pgettext(context, message)
+    return _language().catalogue.pgettext(context, message)
 
 
 def N_(message: str) -> str:  # noqa: N802 - gettext convention
@@ -78,12 +86,12 @@ def find_language(tag: str) -> str | None:
 
 def current_language() -> str:
     """Return the tag of the active language, such as "fr"."""
-    return _active.tag
+    return _language().tag
 
 
 def is_right_to_left(language: str = "") -> bool:
     """Return whether a supported language, by default the active one, is written from right to left."""
-    return (language or _active.tag) == "ar"
+    return (language or _language().tag) == "ar"
 
 
 @cache
@@ -107,12 +115,12 @@ def set_regional_separators(language: str, decimal: str, group: str) -> None:
 
 def decimal_separator() -> str:
     """Return the decimal separator of the active language."""
-    if _active.separators:
-        return _active.separators[0]
+    if separators := _language().separators:
+        return separators[0]
     _load_babel()
     from babel import numbers
 
-    return numbers.get_decimal_symbol(_active.tag)
+    return numbers.get_decimal_symbol(_language().tag)
 
 
 def format_decimal(number: float, digits: int = 1) -> str:
@@ -120,8 +128,8 @@ def format_decimal(number: float, digits: int = 1) -> str:
     _load_babel()
     from babel import numbers
 
-    text = numbers.format_decimal(number, "0." + "0" * digits, _active.tag)
-    return text.replace(numbers.get_decimal_symbol(_active.tag), decimal_separator())
+    text = numbers.format_decimal(number, "0." + "0" * digits, _language().tag)
+    return text.replace(numbers.get_decimal_symbol(_language().tag), decimal_separator())
 
 
 def format_integer(number: int) -> str:
@@ -129,9 +137,9 @@ def format_integer(number: int) -> str:
     _load_babel()
     from babel import numbers
 
-    text = numbers.format_decimal(number, locale=_active.tag)
-    if _active.separators:
-        return text.replace(numbers.get_group_symbol(_active.tag), _active.separators[1])
+    text = numbers.format_decimal(number, locale=_language().tag)
+    if separators := _language().separators:
+        return text.replace(numbers.get_group_symbol(_language().tag), separators[1])
     return text
 
 
@@ -161,7 +169,7 @@ def _format_date(day: date, pattern: str) -> str:
         # Translators: the first day of a month in a date; some languages write it as "1st".
         first = _("1")
         pattern = re.sub(r"\bd\b", f"'{first}'", pattern)
-    return dates.format_date(day, pattern, _active.tag)
+    return dates.format_date(day, pattern, _language().tag)
 
 
 def set_language(tag: str) -> str:
@@ -178,12 +186,35 @@ def set_language(tag: str) -> str:
     """
     global _active
     chosen = find_language(tag) or SOURCE_LANGUAGE
-    catalogue = gettext.NullTranslations()
-    if chosen != SOURCE_LANGUAGE:
-        with resource("translations", chosen, "LC_MESSAGES", "messages.mo").open("rb") as file:
-            catalogue = gettext.GNUTranslations(file)
-    _active = _ActiveLanguage(chosen, catalogue)
+    _active = _ActiveLanguage(chosen, _load_catalogue(chosen))
     return chosen
+
+
+@contextmanager
+def override_language(language: str | None, separators: tuple[str, str] | None = None) -> Iterator[None]:
+    """Translate and format in another language within a block, like Django's `translation.override`.
+
+    The override applies to the current task, and to the tasks and `asyncio.to_thread` calls that it starts.
+    The rest of the app keeps its language, even while the block awaits.
+
+    Args:
+        language: A key of `available_languages`, or None to return to the language of the process.
+        separators: The decimal and thousands separators, if they are not the language's own.
+    """
+    override = _ActiveLanguage(language, _load_catalogue(language), separators) if language else None
+    token = _override.set(override)
+    try:
+        yield
+    finally:
+        _override.reset(token)
+
+
+@cache
+def _load_catalogue(language: str) -> gettext.NullTranslations:
+    if language == SOURCE_LANGUAGE:
+        return gettext.NullTranslations()
+    with resource("translations", language, "LC_MESSAGES", "messages.mo").open("rb") as file:
+        return gettext.GNUTranslations(file)
 
 
 def set_language_from_environment() -> str:

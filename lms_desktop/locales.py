@@ -3,12 +3,14 @@
 The data is from the Unicode CLDR. `packaging/locales.py` extracts it from Babel.
 """
 
+from contextlib import AbstractContextManager
 from functools import cache
 from types import MappingProxyType
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta
 
+from lms_desktop.i18n import find_language, override_language
 from lms_desktop.resources import resource
 
 LocaleTag = Annotated[str, Meta(max_length=16, pattern=r"\A([a-z]{2,3}(_[A-Za-z0-9]{2,4}){1,2})?\Z")]
@@ -76,3 +78,19 @@ def get_locale(tag: str) -> Locale:
         return all_locales()[tag]
     language = tag.partition("_")[0]
     return next((locale for locale in all_locales().values() if locale.language == language), NO_LOCALE)
+
+
+def printout_language(*locales: Locale) -> AbstractContextManager[None]:
+    """Return a context in which text, dates, numbers and page direction suit the readers of a printout.
+
+    Load and check the data first, because an error that is raised inside is translated for the readers too.
+
+    Args:
+        locales: The course's locale, if the printout belongs to a course, and then the school's. The first
+            one into whose language the app is translated applies. If there is none, the interface language
+            does, because that is the only way for such a school to choose.
+    """
+    for locale in locales:
+        if language := find_language(locale.tag):
+            return override_language(language, (locale.decimal, locale.group))
+    return override_language(None)

@@ -19,6 +19,7 @@ from lms_desktop import i18n
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import deadlines
+from lms_desktop.text.bidi import LRI, PDI, isolate
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "lms_desktop"
@@ -52,6 +53,26 @@ def test_catalogues_are_valid() -> None:
 
 def test_every_language_has_a_catalogue() -> None:
     assert {path.parts[-3] for path in strings.languages()} == set(i18n.available_languages()) - {"en"}
+
+
+@pytest.mark.lint
+@pytest.mark.parametrize("path", list(strings.languages()), ids=lambda path: path.parts[-3])
+def test_publishing_and_releasing_have_different_words(path: Path) -> None:
+    glossary = strings.read_glossary(path.parts[-3])
+    assert set(glossary["publish"]).isdisjoint(glossary["release"])
+    for message in strings.read(path):
+        english, translated = (
+            re.sub(r"&|\{.*?\}", "", " ".join(strings._texts(texts))).lower()
+            for texts in (message.id, message.string)
+        )
+        if "releas" in english and "publi" not in english:
+            assert not any(stem in translated for stem in glossary["publish"]), english
+
+
+def test_an_english_name_does_not_reverse_an_arabic_label() -> None:
+    with i18n.override_language("ar"):
+        text = _("{category} (weight {weight})").format(category="In class", weight="15%")
+    assert f"{LRI}In class{PDI}" in isolate(text, in_rtl=True)
 
 
 DAYS = ("{n} day", "{n} days")

@@ -24,7 +24,7 @@ OTHER_CONTENT = {
     "Lists the whole class, and says only whom a test is for": "print-run quiz-draft",
     "About a course": """
         draft topic-key copy-links quiz-answer-key practice-key exam-key grading-scheme scheme-conflict-closed
-        import-history
+        import-history subject-coefficient
         manual-column subject-without-reports comment rubric code-tests visible-tests question-batch
         revealed-questions""",
 }
@@ -39,14 +39,18 @@ OTHER_TABLES = {
         principals person_keys item_recipients key_generations staff_wrapped_keys topic_keys topic_key_holders
         lifted_embargoes""",
     "Bookkeeping about what is exported": """
-        seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures""",
+        seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
+        promotions""",
+    "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan
         drafts images announcements class_answers late_defaults regrade_windows withdrawn_items quiz_changes
-        lesson_ends revealed_topics tutor_settings current_tutor_settings""",
+        lesson_ends revealed_topics tutor_settings current_tutor_settings course_pauses first_rosters""",
     "About the school and its computers": """
         settings access retention terms cohorts cohort_courses tutor_groups machines former_guests
-        tokens kit_events epochs checkpoints clock_corrections gateway_periods""",
+        tokens kit_events epochs checkpoints clock_corrections gateway_periods
+        years holidays course_years cohort_years closed_terms card_styles
+        class_moves staffing copy_stages roster_checks""",
 }
 
 

@@ -5,13 +5,16 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.clock import PastClock
@@ -87,6 +90,7 @@ class WeekSixSchool(DemoSchool):
         try:
             on_progress(_("Creating the school on computer A"))
             administrator, files = await asyncio.gather(self.create(), check_sample_files())
+            await define_terms(administrator)
             on_progress(_("Adding people"))
             instructor, *students = await self._add_accounts(administrator, (INSTRUCTOR, *CLASS))
             course, tutor_group = await self._create_class(administrator, instructor, students)
@@ -103,7 +107,7 @@ class WeekSixSchool(DemoSchool):
         return administrator, classroom
 
     async def _plan_lessons(self, administrator: Session, main: Classroom, form: Classroom) -> Timeline:
-        first_term, _second = await define_terms(administrator)
+        first_term, _second = await load_terms(administrator)
         (assistant,) = await self._add_accounts(administrator, (ASSISTANT,))
         assistant.sign_out()
         elective = await self._create_elective(main)
@@ -150,8 +154,11 @@ class WeekSixSchool(DemoSchool):
         cohort = await cohorts.save_cohort(administrator, title=CLASS_TITLE, added=members)
         course = (await create_course(instructor, algorithms.COURSE)).record_id
         await cohorts.link_cohort(instructor, course=course, cohort=cohort)
-        tutor_group = (await create_course(instructor, report_cards.TUTOR_GROUP)).record_id
-        await set_tutor_group(administrator, cohort=cohort, course=tutor_group)
+        tutor_group = await set_class_teachers(
+            administrator, cohort=cohort, teachers=[instructor.person.number]
+        )
+        await rotate_exposed_keys(instructor)
+        await settle_outbox(instructor)
         return course, tutor_group
 
     async def _create_elective(self, main: Classroom) -> Classroom:

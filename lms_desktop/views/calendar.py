@@ -37,9 +37,9 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.date_field import first_day_of_week
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.direction import mirrored
-from lms_desktop.views.widgets.due_date_edit import first_day_of_week
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.theme import course_colour

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QProgressBar, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
@@ -26,6 +26,7 @@ from lms_desktop.client.formatting import (
     now_ms,
 )
 from lms_desktop.client.grading.rewrap import RewrapApproval
+from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
 from lms_desktop.client.submissions.status_labels import to_do_badge
@@ -38,7 +39,6 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, has_passed, to_local
-from lms_desktop.school.messages.threads import ReplyRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
@@ -48,7 +48,7 @@ from lms_desktop.school.submissions.submission_status import (
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.attendance.dashboard_button import take_attendance_button
 from lms_desktop.views.courses.announcements import AnnouncementCard
-from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.page import InboxEntry, Page, PageContext, Route
 from lms_desktop.views.screen.student_links import StudentButton
 from lms_desktop.views.students.attention import AttentionSection
 from lms_desktop.views.submissions.sync_status import pending_rewrap_text
@@ -73,12 +73,10 @@ from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard, with_menu
 from lms_desktop.views.widgets.theme import course_role
 
-MIN_MAIN_WIDTH, MIN_SIDE_WIDTH = 480, 320  # pixels per column of cards
-TWO_COLUMN_MIN_WIDTH = 760
+MAX_PAGE_WIDTH = 1100  # pixels
 ICON_SIZE = 30
 TILE_WIDTH = 110
-MAX_QUESTIONS = 6
-MAX_READ_FEEDBACK = 3
+SHORT_LIST_ROWS = 3
 SAFE_STORAGE_NODES = 3
 
 
@@ -99,6 +97,24 @@ def _list_card(
     return [ListCard(f"dashboard.{name}", heading, items, build_row, count=count)] if items else []
 
 
+def _short_card(
+    name: str, heading: str, items: Sequence[Any], build_row: Callable[[Any], QWidget], count: int = 0
+) -> list[QWidget]:
+    """Like `_list_card`, but with few rows at first, so that the cards below it stay within reach."""
+    if not items:
+        return []
+    return [
+        ListCard(
+            f"dashboard.{name}",
+            heading,
+            items,
+            build_row,
+            count=count or len(items),
+            initial_count=SHORT_LIST_ROWS,
+        )
+    ]
+
+
 def _format_received(item: GradingSummaryRow) -> str:
     if item.expects_work:
         text = _("{submitted} of {enrolled} submitted")
@@ -117,7 +133,7 @@ Approval = RewrapApproval | ColleagueApproval
 
 
 class DashboardPage(Page):
-    """Base class for dashboards: a greeting and notices above a main column and a side column of cards."""
+    """Base class for dashboards: a greeting and notices above one column of cards."""
 
     reload_on = ~Changes(0)
 
@@ -130,16 +146,9 @@ class DashboardPage(Page):
         self._last_rendered: tuple[int, tuple[object, ...]] | None = None
         self._colours: api.CourseColours = {}
         self._top = wrap_layout(vbox(gap=12))
-        self._announcement_cards = MasonryLayout(min_width=MIN_MAIN_WIDTH)
-        self._main = MasonryLayout(min_width=MIN_MAIN_WIDTH)
-        self._side = MasonryLayout(min_width=MIN_SIDE_WIDTH)
-        self._side_panel = QWidget()
-        self._side_panel.setMinimumWidth(MIN_SIDE_WIDTH)
-        self._side_panel.setLayout(vbox(self._side, None))
-        main_panel = wrap_layout(vbox(self._announcement_cards, self._main, None, gap=16))
-        self._columns = hbox(main_panel, self._side_panel, gap=24, stretch=0)
-        self._columns.setStretch(0, 3)
-        self._columns.setStretch(1, 2)
+        self._inbox: Sequence[InboxEntry] = ()
+        self._announcement_cards = vbox(gap=12)
+        self._cards = vbox(gap=12)
         greeting = vbox(
             label(_greeting(now.hour).format(name=name), "display", wrap=True),
             label(format_full_date(now_ms(), context.zone), "muted"),
@@ -147,14 +156,28 @@ class DashboardPage(Page):
         )
         self._header_actions = vbox()
         header = hbox(greeting, wrap_layout(self._header_actions), gap=0, stretch=0)
-        self.set_content(ScrollPage(header, self._top, self._columns, None, gap=20))
+        self._announcement_panel = wrap_layout(self._announcement_cards)
+        self._announcement_panel.hide()
+        sections = (header, self._top, self._announcement_panel, wrap_layout(self._cards))
+        self.set_content(ScrollPage(*sections, None, gap=12, width=MAX_PAGE_WIDTH))
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        """Stack the columns vertically in a narrow window."""
-        is_wide = self.width() >= TWO_COLUMN_MIN_WIDTH
-        directions = QBoxLayout.Direction
-        self._columns.setDirection(directions.LeftToRight if is_wide else directions.TopToBottom)
-        super().resizeEvent(event)
+    def set_inbox(self, entries: Sequence[InboxEntry]) -> None:
+        if list(entries) != list(self._inbox):
+            self._inbox = entries
+            self.refresh_if_idle()  # A load that is running has yet to build its cards.
+
+    def _build_notification_row(self, numbered: tuple[int, InboxEntry]) -> RowButton:
+        number, entry = numbered
+        item = entry.item
+        age = format_time_ago(item.timestamp_ms, self.zone, now_ms()) if item.timestamp_ms else ""
+        return list_row(
+            f"dashboard.notification.{number}",
+            item.title,
+            _subtitle(item.subtitle, age),
+            leading=self.course_icon("inbox", item.course),
+            trailing=(pill(entry.badge, entry.tone),),
+            on_click=lambda: self.context.open_inbox_item(item),
+        )
 
     def needs_render(self, *data: object) -> bool:
         """Record `data` and return whether the page must be rebuilt to show it.
@@ -163,21 +186,25 @@ class DashboardPage(Page):
         minute, to update relative times.
         """
         previous = self._last_rendered
-        self._last_rendered = (now_ms() // MINUTE_MS, data)
+        self._last_rendered = (now_ms() // MINUTE_MS, (self._inbox, *data))
         return previous != self._last_rendered
 
-    def fill_columns(self, main: list[QWidget], side: list[QWidget], top: Sequence[QWidget]) -> None:
-        """Replace the cards in and above both columns, preserving how far each list was expanded."""
+    def show_cards(self, cards: Sequence[QWidget], banners: Sequence[QWidget]) -> None:
+        """Replace the banners, notifications and cards, preserving how far each list was expanded."""
+        notifications = list(enumerate(entry for entry in self._inbox if entry.is_notification))
+        top = [
+            *banners,
+            *_short_card("notifications", _("Notifications"), notifications, self._build_notification_row),
+        ]
         shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
-        for card in (*main, *side):
+        for card in (*top, *cards):
             if isinstance(card, ListCard):
                 card.rows.grow_to(shown.get(card.rows.objectName(), 0))
-        for box, widgets in ((self._top.layout(), top), (self._main, main), (self._side, side)):
+        for box, widgets in ((self._top.layout(), top), (self._cards, cards)):
             clear_layout(box)
             for widget in widgets:
                 box.addWidget(widget)
         self._top.setVisible(bool(top))
-        self._side_panel.setVisible(bool(side))
 
     def course_icon(self, icon_name: str, course: int) -> QWidget:
         """Return a row's icon in the colour that its course has in the sidebar."""
@@ -245,6 +272,7 @@ class DashboardPage(Page):
             return
         self._announcements = items
         clear_layout(self._announcement_cards)
+        self._announcement_panel.setVisible(bool(items))
         for item in items:
             card = AnnouncementCard(item, self.context, origin=item.course_title or self.session.school)
             card.seen.connect(lambda item=item: self.context.run_in_background(mark_seen(self.session, item)))
@@ -280,50 +308,46 @@ class TeachingDashboard(DashboardPage):
         waiting = [item for item in overview.to_grade if item.to_grade or item.drafts]
         return _list_card("to_grade", _("To grade"), waiting, self._build_grading_row, len(waiting))
 
-    def build_schedule_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
-        """Return the cards for overdue work, and for the assignments in which nothing awaits a grade."""
+    def build_class_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
+        """Return the cards that follow "To grade", with the most pressing first."""
         now = now_ms()
-        missing: dict[int, list[SubmissionStatusRow]] = {}
-        for status in overview.missing:
-            missing.setdefault(status.assignment, []).append(status)
-        newest_first = list(missing.values())[::-1]
         others = [
             item for item in overview.to_grade if not (item.to_grade or item.drafts or item.is_practice)
         ]
         upcoming = [item for item in others if not has_passed(item.due, now)]
-        past = [
-            item for item in reversed(others) if has_passed(item.due, now) and item.assignment not in missing
-        ]
-        return [
-            *_list_card(
-                "missing", _("Overdue"), newest_first, self._build_missing_row, len(overview.missing)
-            ),
-            *_list_card("upcoming", _("Upcoming"), upcoming, self._build_grading_row),
-            *_list_card("past", _("Past assignments"), past, self._build_grading_row),
-        ]
+        past = [item for item in reversed(others) if has_passed(item.due, now)]
+        missing = Counter(status.assignment for status in overview.missing)
 
-    def build_side_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
-        """Return the cards for unanswered messages, students who need attention and unread materials."""
-        questions = overview.unanswered[:MAX_QUESTIONS]
+        def build_row(item: GradingSummaryRow) -> RowButton:
+            return self._build_grading_row(item, missing[item.assignment])
+
         heading = _("Unanswered messages")
         return [
-            *_list_card(
-                "unanswered", heading, questions, self._build_question_row, overview.unanswered_count
+            *_short_card(
+                "unanswered",
+                heading,
+                overview.unanswered,
+                self._build_question_row,
+                overview.unanswered_count,
             ),
             *self.attention.build_cards(),
-            *_list_card("unread", _("Unread materials"), overview.unread_materials, self._build_unread_row),
+            *_list_card("upcoming", _("Upcoming"), upcoming, build_row),
+            *_short_card("past", _("Past assignments"), past, build_row),
+            *_short_card("unread", _("Unread materials"), overview.unread_materials, self._build_unread_row),
         ]
 
-    def _build_grading_row(self, item: GradingSummaryRow) -> RowButton:
+    def _build_grading_row(self, item: GradingSummaryRow, missing: int = 0) -> RowButton:
         counts = [_format_received(item)]
         if item.released:
             counts.append(ngettext("{n} released", "{n} released", item.released).format(n=item.released))
-        pills = (
-            [pill(_("{to_grade} to grade").format(to_grade=item.to_grade), "accent")] if item.to_grade else []
-        )
-        if item.drafts:
+        pills = []
+        if item.to_grade:
+            pills.append(pill(_("{to_grade} to grade").format(to_grade=item.to_grade), "accent"))
+        elif item.drafts:
             drafts = ngettext("{n} draft", "{n} drafts", item.drafts).format(n=item.drafts)
             pills.append(pill(drafts, "warning"))
+        elif missing:
+            pills.append(pill(ngettext("{n} overdue", "{n} overdue", missing).format(n=missing), "danger"))
         return list_row(
             f"dashboard.grade.{item.assignment}",
             item.title,
@@ -336,8 +360,9 @@ class TeachingDashboard(DashboardPage):
                 to_grade=item.to_grade,
                 counts=", ".join(counts),
             ),
-            wrap=True,
-            on_click=lambda: self.navigate_to("grading", item.assignment, item.title),
+            on_click=lambda: self.navigate_to(
+                "coursework" if missing else "grading", item.assignment, item.title
+            ),
         )
 
     def _build_question_row(self, card: ThreadSummary) -> QWidget:
@@ -352,29 +377,11 @@ class TeachingDashboard(DashboardPage):
             accessible_name=_("Unanswered message from {name}, {age}: {text}").format(
                 name=card.name, age=age, text=text
             ),
-            wrap=True,
             on_click=lambda: self.navigate_to("staff_questions", 0, _("Messages"), card.question),
         )
         link = StudentButton(self.context, f"dashboard.question_student.{card.question}")
         link.set_student(card.student, card.name)
         return with_menu(row, link)
-
-    def _build_missing_row(self, items: list[SubmissionStatusRow]) -> RowButton:
-        first = items[0]
-        count = len(items)
-        names = ", ".join(item.name for item in items)
-        students = ngettext("{n} student", "{n} students", count).format(n=count)
-        return list_row(
-            f"dashboard.missing.{first.assignment}",
-            first.title,
-            _subtitle(first.course_title, names),
-            leading=self.course_icon(first.kind.wording.icon, first.course),
-            trailing=(pill(students, "danger"),),
-            accessible_name=_("{title}: no submission from {students} ({names})").format(
-                title=first.title, students=students, names=names
-            ),
-            on_click=lambda: self.navigate_to("coursework", first.assignment, first.title),
-        )
 
     def _build_unread_row(self, pair: tuple[CourseRow, MaterialRow]) -> RowButton:
         course, item = pair
@@ -388,7 +395,6 @@ class TeachingDashboard(DashboardPage):
             accessible_name=_("{title}, {course_title}: read by {read} of {students}").format(
                 title=title, **values
             ),
-            wrap=True,
             on_click=lambda: self.navigate_to("read_status", item.material, title),
         )
 
@@ -402,7 +408,7 @@ DUE_GROUP_HEADINGS = {
 
 
 class StudentDashboard(DashboardPage):
-    """Shows a student's due assignments and reviews, new materials, feedback and progress."""
+    """Shows a student's due assignments and reviews, new materials and progress."""
 
     _reviews: tuple[DueReview, ...] = ()
 
@@ -431,34 +437,25 @@ class StudentDashboard(DashboardPage):
         self._colours = overview.colours
         self.show_announcements(overview.announcements)
         reviews = review_cards(self.context, self._reviews, self.course_icon)
-        main = [
-            *(self._build_due_cards(overview.due) or reviews),
+        progress = [row for row in overview.progress if row.assignments or row.materials]
+        cards = [
+            *self._build_due_cards(overview.due, DueBucket.OVERDUE, DueBucket.TODAY),
+            *reviews,  # They are due today too.
+            *self._build_due_cards(overview.due, DueBucket.THIS_WEEK, DueBucket.UPCOMING),
             *self._build_empty_cards(overview),
             *_list_card("practice", _("Practice"), overview.practice, self._build_practice_row),
             *_list_card("materials", _("New materials"), overview.materials, self._build_material_row),
+            *_list_card("progress", _("My progress"), progress, self._build_progress_row),
         ]
-        replies = overview.replies
-        unread = [item for item in overview.feedback if item.has_unread_grade]
-        feedback = unread or overview.feedback[:MAX_READ_FEEDBACK]
-        feedback_heading = _("New feedback") if unread else _("Feedback")
-        side = [
-            *_list_card("replies", _("New messages"), replies, self._build_reply_row, len(replies)),
-            *_list_card("grades", feedback_heading, feedback, self._build_feedback_row),
-        ]
-        if overview.due:  # Below the assignments, they would be out of view.
-            side += reviews
-        if progress := [row for row in overview.progress if row.assignments or row.materials]:
-            side.append(
-                Card(label(_("My progress"), "section"), *map(self._build_progress, progress), gap=14)
-            )
         pending = overview.pending_rewraps
         notice = pending_rewrap_text(pending, self.session.person.key)
-        self.fill_columns(main, side, [Banner(notice, "warning")] if pending else [])
+        self.show_cards(cards, [Banner(notice, "warning")] if pending else [])
 
-    def _build_due_cards(self, due: Sequence[SubmissionStatusRow]) -> list[QWidget]:
+    def _build_due_cards(self, due: Sequence[SubmissionStatusRow], *groups: DueBucket) -> list[QWidget]:
         now = now_ms()
         cards = []
-        for group, (heading, tone) in DUE_GROUP_HEADINGS.items():
+        for group in groups:
+            heading, tone = DUE_GROUP_HEADINGS[group]
             items = [item for item in due if deadlines.due_bucket(item.due, now, self.zone) is group]
             build_row = partial(self._build_due_row, tone=tone)
             cards += _list_card(group.name.lower(), _(heading), items, build_row, len(items))
@@ -470,27 +467,25 @@ class StudentDashboard(DashboardPage):
             return [Card(EmptyState("book", _("You are not enrolled in any courses"), message))]
         if overview.due or self._reviews:
             return []
-        return [Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up.")))]
+        return [Banner(_("Nothing due"), "success")]
 
-    def _build_progress(self, item: ProgressRow) -> QWidget:
-        bar = QProgressBar(textVisible=False)
-        bar.setRange(0, max(item.assignments, 1))
-        bar.setValue(item.submitted)
-        bar.setAccessibleName(
-            _("{title}: {submitted} of {assignments} submitted").format(
-                title=item.title, submitted=item.submitted, assignments=item.assignments
-            )
-        )
-        work = _("{submitted} of {assignments} submitted, {graded} graded").format(
-            submitted=item.submitted, assignments=item.assignments, graded=item.graded
+    def _build_progress_row(self, item: ProgressRow) -> RowButton:
+        work = _("{submitted} of {assignments} submitted").format(
+            submitted=item.submitted, assignments=item.assignments
         )
         reading = _("Materials read: {read} of {materials}").format(read=item.read, materials=item.materials)
-        title = label(item.title, "strong", wrap=True)
-        submissions = [bar, label(work, "small", wrap=True)] if item.assignments else []
-        details = vbox(title, *submissions, label(reading, "small", wrap=True), gap=4)
-        return wrap_layout(
-            hbox(vbox(self.course_icon("book", item.course), None), details, gap=12, stretch=1)
+        return list_row(
+            f"dashboard.progress.{item.course}",
+            item.title,
+            _subtitle(work if item.assignments else "", reading),
+            leading=self.course_icon("book", item.course),
+            on_click=lambda: self.navigate_to("course", item.course, ""),
         )
+
+    def _is_new(self, work: SubmissionStatusRow) -> bool:
+        kinds = (InboxKind.ASSIGNMENT, InboxKind.DISCUSSION)
+        announced = {entry.item.number for entry in self._inbox if entry.item.kind in kinds}
+        return work.assignment in announced and not work.needs_resubmission
 
     def _build_practice_row(self, item: SubmissionStatusRow) -> RowButton:
         has_due_date = item.due != deadlines.NO_DUE_DATE
@@ -499,7 +494,6 @@ class StudentDashboard(DashboardPage):
             item.title,
             _subtitle(item.course_title, format_due(item.due, self.zone, now_ms()) if has_due_date else ""),
             leading=self.course_icon("quiz", item.course),
-            wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -515,11 +509,10 @@ class StudentDashboard(DashboardPage):
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
-            _subtitle(item.course_title, due, note),
+            _subtitle(_("New") if self._is_new(item) else "", item.course_title, due, note),
             leading=self.course_icon(item.kind.wording.icon, item.course),
             trailing=(pill(badge, tone),) if badge else (),
             accessible_name=", ".join(filter(None, (badge, item.title, item.course_title, due))),
-            wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -535,47 +528,12 @@ class StudentDashboard(DashboardPage):
             ),
             leading=self.course_icon("file", item.course),
             trailing=() if is_new else (pill(_("Updated"), "warning"),),
-            wrap=True,
             on_click=lambda: self.navigate_to("material", item.material, item.course_title, item.course),
-        )
-
-    def _build_feedback_row(self, item: SubmissionStatusRow) -> RowButton:
-        badges = (pill(_("New"), "accent"),) if item.has_unread_grade else ()
-        return list_row(
-            f"dashboard.feedback.{item.assignment}",
-            item.title,
-            item.course_title,
-            leading=self.course_icon("grades", item.course),
-            trailing=badges,
-            accessible_name=(
-                _("Feedback on {title}, {course_title}, unread")
-                if item.has_unread_grade
-                else _("Feedback on {title}, {course_title}")
-            ).format(title=item.title, course_title=item.course_title),
-            wrap=True,
-            on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
-        )
-
-    def _build_reply_row(self, item: ReplyRow) -> RowButton:
-        subject = item.assignment_title or item.course_title
-        template = _("{name} sent you a message") if item.starts_thread else _("{name} replied")
-        title = item.title if item.to_class else template.format(name=item.name)
-        kind = _("shared with the class") if item.to_class else item.assignment_title
-        return list_row(
-            f"dashboard.reply.{item.item}",
-            title,
-            _subtitle(item.course_title, kind, format_time_ago(item.timestamp, self.zone, now_ms())),
-            leading=self.course_icon("question", item.course),
-            accessible_name=_("New message: {title}, {about}").format(title=title, about=subject),
-            wrap=True,
-            on_click=lambda: self.navigate_to(
-                "questions", 0, _("Messages"), item.item if item.to_class else item.question
-            ),
         )
 
 
 class InstructorDashboard(TeachingDashboard):
-    """Shows an instructor's grading queue, unanswered questions and missing submissions."""
+    """Shows an instructor's grading queue, unanswered questions and students who need attention."""
 
     async def load(self) -> None:
         pending = await self.load_approvals()
@@ -602,12 +560,9 @@ class InstructorDashboard(TeachingDashboard):
             message = _("Create a course, then add materials and assignments and enrol students.")
             to_grade = [Card(EmptyState("book", _("Get started with a course"), message, courses_button))]
         elif not to_grade:
-            message = _("New submissions will appear here.")
-            to_grade = [Card(EmptyState("check-circle", _("Nothing to grade"), message))]
+            to_grade = [Banner(_("Nothing to grade"), "success")]
         notices = [self.build_restore_access_banner(rewrap) for rewrap in pending]
-        self.fill_columns(
-            [*to_grade, *self.build_schedule_cards(overview)], self.build_side_cards(overview), notices
-        )
+        self.show_cards([*to_grade, *self.build_class_cards(overview)], notices)
 
 
 class AdministratorDashboard(TeachingDashboard):
@@ -656,17 +611,60 @@ class AdministratorDashboard(TeachingDashboard):
         self._colours = teaching.colours
         self.show_attendance_button(teaching)
         top = [
-            self._build_tiles(overview),
             *map(self.build_restore_access_banner, pending),
             *build_access_notices(self, self._access),
             *self._build_notices(overview),
         ]
-        main = [
+        cards = [
             *self.build_grading_cards(teaching),
-            self._build_actions(),
-            *self.build_schedule_cards(teaching),
+            *self.build_class_cards(teaching),
         ]
-        self.fill_columns(main, self.build_side_cards(teaching), top)
+        if overview.machines == 1:
+            top.append(self._build_backup_line(overview))
+        else:
+            cards.append(self._build_tiles(overview))
+        cards.append(self._build_actions())
+        if overview.is_only_staff and not teaching.has_students:
+            top.insert(0, self._build_setup_card())
+        self.show_cards(cards, top)
+
+    def _build_setup_card(self) -> QWidget:
+        start = button(
+            _("Set up your class"),
+            "dashboard.class_setup",
+            kind="primary",
+            on_click=lambda: self.context.navigate(Route("class_setup")),
+        )
+        return Card(
+            hbox(
+                label(_("Start with a list of your students' names."), "strong", wrap=True), start, stretch=0
+            )
+        )
+
+    def _build_backup_line(self, overview: api.AdministratorOverview) -> QWidget:
+        """Return the line that a school with one computer has instead of totals and advice."""
+        # Students never need these dialogs.
+        from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
+        from lms_desktop.views.machines.stick_backup import StickBackupDialog
+
+        def back_up() -> None:
+            dialog = StickBackupDialog(self, self.context)
+            dialog.finished.connect(lambda _result: self.refresh())
+            dialog.open()
+
+        if overview.last_backup_ms is None:
+            text = _("Everything is on this computer, with no backup yet.")
+        else:
+            age = format_time_ago(overview.last_backup_ms, self.zone, now_ms())
+            text = _("Everything is on this computer. Last backup: {age}.").format(age=age)
+        stick = button(_("Back up to a USB stick"), "dashboard.back_up", kind="link", on_click=back_up)
+        add = button(
+            _("Add a computer"),
+            "dashboard.add_computer",
+            kind="link",
+            on_click=lambda: ProvisioningDialog(self, self.context).open(),
+        )
+        return Card(hbox(label(text, "muted", wrap=True), stick, add, gap=12, stretch=0), padding=12)
 
     def _build_notices(self, overview: api.AdministratorOverview) -> list[QWidget]:
         """Return a banner for each page that has something to attend to."""
@@ -678,9 +676,8 @@ class AdministratorDashboard(TeachingDashboard):
             filter(None, (self._space_warning, *overview.machine_warnings, _rejected_joins_text(overview)))
         )
         machines = "\n".join(filter(None, (warnings, _storage_advice(overview))))
-        people = "\n".join(
-            filter(None, (overview.retention_reminder, advice if overview.is_sole_administrator else ""))
-        )
+        needs_deputy = overview.is_sole_administrator and overview.machines > 1
+        people = "\n".join(filter(None, (overview.retention_reminder, advice if needs_deputy else "")))
         notices = (
             (overview.backup_warning, "warning", _("&Backups"), Route("backup", 0, _("Backups"))),
             (
@@ -743,18 +740,11 @@ class AdministratorDashboard(TeachingDashboard):
                 Route("people", 0, _("People")),
             ),
             (
-                "add_machines",
-                _("Add computers"),
-                _("Create a provisioning file for new computers"),
-                "machine",
-                Route("machines", 0, _("Computers")),
-            ),
-            (
                 "teach",
-                _("Teach a course"),
-                _("Administrators can create and teach courses too"),
+                _("Set up a class"),
+                _("Create a course and invitations from a list of names"),
                 "book",
-                Route("courses", 0, _("Courses")),
+                Route("class_setup"),
             ),
             (
                 "announce",
@@ -791,4 +781,4 @@ def _storage_advice(overview: api.AdministratorOverview) -> str:
         "You have {n} storage computers. Use at least three so that the school keeps running if one fails.",
         count,
     )
-    return text.format(n=count) if count < SAFE_STORAGE_NODES else ""
+    return text.format(n=count) if overview.machines > 1 and count < SAFE_STORAGE_NODES else ""

@@ -1,6 +1,7 @@
 """The windowed demo's school."""
 
 import asyncio
+import contextlib
 import socket
 import subprocess
 import time
@@ -47,10 +48,10 @@ from lms_desktop.demo.content import (
     halving,
     paper_test,
     posting,
-    report_cards,
 )
 from lms_desktop.demo.content.people import CLASS, PASSPHRASE
 from lms_desktop.demo.content.timeline import Timeline, school_date, school_time
+from lms_desktop.demo.launcher.tour import find_open_assignment
 from lms_desktop.demo.school import ZONE
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.protocol.local import GetClusterTime
@@ -154,7 +155,11 @@ def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(sc
         await check_plan_items(omar)
         await check_paper_test(omar)
         await check_reports(omar)
-        await check_student(await open_session(school, "mia"))
+        mia = await open_session(school, "mia")
+        await check_student(mia)
+        first_step = await find_open_assignment(mia)
+        work = await load_grading_list(omar, assignment=first_step.key)
+        assert work.rubric is not None, "the tour's second step grades this work with a rubric"
         await check_administrator(await open_session(school, "ines"))
         check_loopback_only()
         first = school.nodes[0]
@@ -240,7 +245,9 @@ async def check_attendance_and_attention(omar: Session) -> None:
     concerns = {student.name: student.courses[0].concerns for student in report.students}
     reasons = {name: (each.overdue, each.absent, bool(each.fall)) for name, each in concerns.items()}
     assert concerns["Jonas Lie"].failing is not None
+    assert concerns["Thea Strand"].failing is not None
     assert reasons == {
+        "Thea Strand": (0, 0, False),
         "Jonas Lie": (0, 0, False),
         "Emil Johansen": (1, 4, False),
         "Anders Solberg": (0, 3, False),
@@ -296,9 +303,12 @@ async def check_reports(omar: Session) -> None:
     for content in (algorithms.COURSE, biology.COURSE):
         book = await load_gradebook(omar, course=await find_course(omar, content))
         assert not book.items_without_term
+        assert book.course.year_name == first.year
+        assert book.is_weighted_by_term
     issued = await load_term_sheet(omar, course=await find_course(omar, algorithms.COURSE), term=first)
     assert Counter(map(issued.state, issued.lines)) == {IssueState.ISSUED: 23, IssueState.OUT_OF_DATE: 2}
-    cards = await load_card_sheet(omar, course=await find_course(omar, report_cards.TUTOR_GROUP), term=first)
+    (class_page,) = (row for row in await list_courses(omar) if row.is_class_page)
+    cards = await load_card_sheet(omar, course=class_page.course, term=first)
     assert Counter(map(cards.state, cards.lines)) == {CardState.RELEASED: 4, CardState.UNSIGNED: 21}
     assert {line.tutee.username for line in cards.lines if line.missing} == {"yusuf", "sofia"}
 
@@ -332,6 +342,9 @@ async def check_administrator(ines: Session) -> None:
 
 def check_loopback_only() -> None:
     """The passphrase is public, so no other computer may reach the school."""
-    sockets = [row for child in psutil.Process().children(recursive=True) for row in child.net_connections()]
+    sockets = []
+    for child in psutil.Process().children(recursive=True):
+        with contextlib.suppress(psutil.NoSuchProcess):  # A parser's subprocess may just have finished.
+            sockets += child.net_connections()
     listening = [row for row in sockets if row.status == psutil.CONN_LISTEN or row.type == socket.SOCK_DGRAM]
     assert {row.laddr.ip for row in listening} == {"127.0.0.1"}

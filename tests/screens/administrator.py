@@ -7,6 +7,7 @@ from typing import Any
 from msgspec import structs
 
 from lms_desktop.client.audit import erasure as erasure_api
+from lms_desktop.client.courses.years import years_named_by
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
 from lms_desktop.client.machines.updates import UpdateProgress
@@ -37,9 +38,8 @@ from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
-from lms_desktop.views.shell.settings import SchoolSettingsDialog
-from lms_desktop.views.shell.terms_dialog import TermsDialog
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.years.calendar_dialog import CalendarDialog
 from tests.screens.data_protection import retention_screens
 from tests.support.terms import three_terms
 from tests.views.barrier import wait_for_render
@@ -160,10 +160,11 @@ async def administrator_screens(
             name, window, DisasterRecoveryDialog(window, context, preview, lambda: None)
         )
     await camera.capture_dialog("diagnostics", window, DiagnosticsDialog(window, context))
+    await camera.capture_page("school-settings", window, Route("school_settings"))
+    terms = three_terms(date(2026, 11, 2))
     await camera.capture_dialog(
-        "school-settings", window, SchoolSettingsDialog(window, context, lambda: None)
+        "terms", window, CalendarDialog(window, context, years_named_by(terms), terms)
     )
-    await camera.capture_dialog("terms", window, TermsDialog(window, context, three_terms(date(2026, 11, 2))))
     await camera.capture_dialog("access-settings", window, await AccessSettingsDialog.load(window, context))
     await camera.capture_page("backup", window, Route("backup"))
     backups: Any = current_page(window)

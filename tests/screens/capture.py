@@ -207,7 +207,6 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     camera.capture("class-answers", window)
     await camera.capture_page("grades", window, Route("grades"))
     await camera.capture_page("calendar", window, Route("calendar"))
-    await camera.capture_page("submissions", window, Route("my_submissions"))
     submission, *_older = (await history_api.load_submission_history(session)).entries
     name = submission.name
     await camera.capture_page(
@@ -226,8 +225,10 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     )
     shell.show_palette()
     await camera.capture_open_dialog("palette", window, "palette")
-    shell.show_inbox()
-    await camera.capture_open_dialog("inbox", window, "inbox")
+    window.show_help(window)
+    await camera.capture_open_dialog("help", window, "help")
+    shell.show_status_history()
+    await camera.capture_open_dialog("status-history", window, "status_history")
     shell.show_sync_status()
     await camera.capture_open_dialog("sync-status", window, "waiting")
     await window.shutdown()
@@ -487,6 +488,8 @@ async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path
     assert session is not None
     assert shell is not None
     camera.capture("administrator-dashboard", window)
+    await camera.capture_page("class-setup", window, Route("class_setup"))
+    await camera.capture_page("next-year", window, Route("next_year"))
     await camera.capture_page("people", window, Route("people"))
     await camera.capture_page("backup", window, Route("backup"))
     roster = folder / "class-2b.csv"

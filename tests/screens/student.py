@@ -17,7 +17,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
+from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog
 from lms_desktop.views.submissions.selection_dialogs import PreviewDialog
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera
@@ -36,10 +36,12 @@ async def submission_screens(camera: Camera, window: AppWindow) -> None:
     await camera.capture_dialog(
         "combine-files", window, CombineFilesDialog(panel, context, names, "Work", lambda _pdf: None)
     )
-    text = TextEntryDialog(panel, context, "Work", panel._assignment, 0, lambda _pdf: None)
-    text.text.setPlainText(TEXT)
-    await camera.capture_dialog("text-entry", window, text)
+    panel._choose_input(is_typing=True)
+    panel._editor.text.setPlainText(TEXT)
+    await wait_for_render(window)
+    camera.capture("text-entry", window)
     await context.workspaces.typed_answer(panel._assignment).clear()
+    panel._choose_input(is_typing=False)
     context.refresh_status()
     sample = resource("courses", "sample-halving-1.pdf")
     await camera.capture_dialog("preview", window, PreviewDialog(panel, context, sample))

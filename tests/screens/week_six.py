@@ -18,7 +18,8 @@ os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.courses.course import list_courses, load_course_details
 from lms_desktop.client.courses.terms import load_terms
-from lms_desktop.demo.content import algorithms, biology, discussions, report_cards
+from lms_desktop.demo.content import algorithms, biology, discussions
+from lms_desktop.demo.content.people import CLASS_TITLE
 from lms_desktop.demo.content.timeline import school_date
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.week_six import WeekSixSchool
@@ -67,7 +68,6 @@ async def capture_student(camera: Camera, window: AppWindow) -> None:
         "assignment": Route("assignment", assignments["Sorting by Hand"], TITLE),
         "feedback": Route("assignment", assignments[algorithms.HALVES.title], TITLE),
         "quiz-review": Route("quiz_review", assignments[algorithms.SEARCHING_QUIZ], TITLE),
-        "submissions": Route("my_submissions"),
         "calendar": Route("calendar"),
         "messages": Route("questions"),
         "reading": Route("assignment", assignments[algorithms.READING], TITLE),
@@ -128,11 +128,9 @@ async def capture_running_a_class(camera: Camera, window: AppWindow) -> None:
 
 async def capture_reporting(camera: Camera, window: AppWindow) -> None:
     course, _assignments = await find_ids(window)
-    form, _assignments = await find_ids(window, report_cards.TUTOR_GROUP.title)
+    form, _assignments = await find_ids(window, CLASS_TITLE)
     await camera.capture_page("term-grades", window, Route("term_grades", course, TITLE))
-    await camera.capture_page(
-        "report-cards", window, Route("report_cards", form, report_cards.TUTOR_GROUP.title)
-    )
+    await camera.capture_page("report-cards", window, Route("report_cards", form, CLASS_TITLE))
     assert window.shell is not None
     window.shell.navigate(Route("gradebook", course, TITLE))
     await wait_for_render(window)

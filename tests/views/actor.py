@@ -89,6 +89,7 @@ class Actor:
         """Stop the current page from reloading and return it, so that a test can supply its data."""
         page = self.page
         page.on_changes = lambda flags: None
+        page.set_inbox = lambda entries: None
         for timer in page.findChildren(QTimer):
             timer.stop()
         page.tasks.cancel()
@@ -116,6 +117,7 @@ class Actor:
     def choose_menu_item(self, button_name: str, action: str) -> None:
         """Trigger an action in a button's menu. Both are given by object name."""
         menu = self.find(button_name).menu()
+        menu.aboutToShow.emit()
         (entry,) = [item for item in menu.actions() if item.objectName() == action]
         entry.trigger()
 

@@ -31,6 +31,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
@@ -38,7 +39,6 @@ from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
-from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.submissions.sync_status import SyncStatusDialog
 from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
@@ -90,6 +90,7 @@ def reachable_routes(actor: Actor) -> list[Route]:
             Route("machines"),
             Route("audit"),
             Route("backup"),
+            Route("school_settings"),
             Route("announcements"),
             course,
         ],
@@ -101,7 +102,6 @@ def load_machines(actor: Actor) -> machines_api.MachinesOverview:
 
 
 DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
-    "school": ("ines", lambda a: SchoolSettingsDialog(a.window, a.page.context, lambda: None)),
     "course": ("omar", lambda a: CourseDialog(a.window, a.page.context, None, lambda: None)),
     "new files": ("omar", lambda a: MaterialFilesDialog(a.window, a.page.context, 1, lambda: None)),
     "other files": (
@@ -140,6 +140,7 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         "ines",
         lambda a: HandOverDialog(a.window, a.page.context, courses=[load_course(a).row.course]),
     ),
+    "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
     "register kit": ("ines", lambda a: RegisterKitDialog(a.window, a.page.context)),
     "revoke kit": ("ines", lambda a: RevokeKitDialog(a.window, a.page.context)),
     "copy": (

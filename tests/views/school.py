@@ -24,6 +24,8 @@ from tests.support.templates import Template
 from tests.views.barrier import wait_for_render
 
 SEED_TIMEOUT_S = 540.0  # just below pytest's timeout
+NARROW_SIZE = (1024, 768)
+SHORT_SIZE = (911, 512)  # 1366x768 at 150 %
 WINDOW_SIZE = (1280, 800)
 INTERVALS = Intervals(sidebar_debounce_ms=60)
 

@@ -47,3 +47,11 @@ def start_working(actor: Actor, assignment: int) -> Path:
         actor.press("workspace.open")
     actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
     return actor.page.workspace_panel.workspace.folder.path
+
+
+def select_submitted_work(actor: Actor) -> None:
+    """Open My work, and select the assignment that the student submitted last."""
+    actor.press("nav.grades")
+    latest = max(actor.page.table.rows.rows, key=lambda row: row.submitted or 0)
+    actor.page.table.select(latest.assignment)
+    actor.settle()

@@ -1,7 +1,6 @@
 """What the dashboards list, and how they tell courses apart."""
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client import dashboard
@@ -45,10 +44,11 @@ def test_overdue_work_is_apart_and_each_row_has_its_course(open_app) -> None:
     mia.settle()
     assert card_of(mia, f"dashboard.due.{overdue}") == "Overdue"
     assert card_of(mia, f"dashboard.due.{coming}") == "Next 7 days"
-    assert card_of(omar, f"dashboard.missing.{overdue}") == "Overdue"
+    assert card_of(omar, f"dashboard.grade.{overdue}") == "Past assignments"
+    assert " overdue" in omar.visible_text(omar.find(f"dashboard.grade.{overdue}"))
     assert card_of(omar, f"dashboard.grade.{coming}") == "Upcoming"
-    assert omar.page.findChild(QWidget, f"dashboard.missing.{coming}") is None
-    for actor, name in ((mia, f"due.{overdue}"), (omar, f"missing.{overdue}"), (omar, f"grade.{coming}")):
+    assert "overdue" not in omar.visible_text(omar.find(f"dashboard.grade.{coming}"))
+    for actor, name in ((mia, f"due.{overdue}"), (omar, f"grade.{overdue}"), (omar, f"grade.{coming}")):
         row = actor.find(f"dashboard.{name}")
         assert home.content.title in actor.visible_text(row)
         assert row.findChild(IconTile)._role == course_role(home.course, home.content.colour)

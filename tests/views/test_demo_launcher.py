@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 from PySide6.QtGui import QAction
+from PySide6.QtWidgets import QApplication
 
 from lms_desktop.demo import encoder_download
 from lms_desktop.demo.launcher.window import SEED_TASK, SIZE, DemoLauncherWindow
@@ -21,11 +22,18 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.trust import kdf_subprocess, keyring
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.common import ScrollPage
+from tests.screens.languages import use_language
+from tests.screens.week_six import find_ids
 from tests.views.accessibility import find_accessibility_problems
+from tests.views.barrier import wait_for_render
 from tests.views.controls import wait_for_control
+from tests.views.course_page import show_tab
+from tests.views.gradebook_page import count_visible_cells
 from tests.views.runner import Runner, find
-from tests.views.school import SEED_TIMEOUT_S
+from tests.views.school import NARROW_SIZE, SEED_TIMEOUT_S, SHORT_SIZE, current_page
 
 
 @pytest.fixture
@@ -83,6 +91,21 @@ def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
     ):
         launcher.findChild(QAction, f"tour.more.{detour}").trigger()
         wait_for_control(run, launcher.windows[username], control)
+    run(check_gradebook_on_small_screens(launcher.windows["omar"]))  # here, because seeding is slow
+
+
+async def check_gradebook_on_small_screens(window: AppWindow) -> None:
+    course_id, _assignments = await find_ids(window)
+    use_language(QApplication.instance(), "es")
+    window.shell.navigate(Route("course", course_id))  # as from the sidebar, which then stays open
+    await wait_for_render(window)
+    await show_tab(window, "gradebook")
+    for size in (SHORT_SIZE, NARROW_SIZE):
+        window.resize(*size)
+        await wait_for_render(window)
+        students, grade_columns = count_visible_cells(current_page(window).table)
+        assert students >= 8
+        assert grade_columns >= 5
 
 
 def test_launcher_fits_a_laptop_screen_during_the_download(launcher: DemoLauncherWindow, run: Runner) -> None:

@@ -6,9 +6,11 @@ import pytest
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QFileDialog
 
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
+from lms_desktop.client.courses.course import get_assignment, list_courses
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
 from lms_desktop.demo.launcher.options import LauncherOptions
@@ -20,6 +22,7 @@ from tests.views.accessibility import find_accessibility_problems
 from tests.views.barrier import wait_for_render
 from tests.views.controls import press
 from tests.views.runner import Runner, find, visible_text
+from tests.views.school import open_session
 
 
 @pytest.fixture
@@ -116,19 +119,27 @@ def test_locking_signing_out_and_closing_do_not_strand_the_user(open_launcher, r
 
 
 @pytest.mark.usefixtures("tutor_host")
-def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, run: Runner) -> None:
+def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSchool, run: Runner) -> None:
     launcher = open_launcher()
     mia = submit_homework(run, launcher)
     run.until(lambda: launcher.tour.done == {tour.SUBMIT})
     run.until(lambda: "Next in the tour: Grade with a rubric" in mia.bar.text())
+    submitted_to = mia.shell.page.assignment_id
     mia.shell.navigate(Route("grades"))
     mia.show_tour(launcher.tour)
     assert "Done" not in mia.bar.text(), "the result belongs to the page on which the step was taken"
+    instructor = run(open_session(school, "omar"))
+    row = run(get_assignment(instructor, submitted_to))
+    levels = (RubricItem(1, "Complete", row.content.points), RubricItem(2, "Missing", 0))
+    rubric = Rubric((Criterion(1, "Content", CriterionKind.LEVELS, row.content.points, levels),))
+    run(save_rubric(instructor, course=row.course, assignment=submitted_to, rubric=rubric))
 
     press(run, launcher, "tour.grade")
     omar = window_of(run, launcher, "omar")
     page = omar.shell.page
     assert isinstance(page, GradingPage)
+    assert page.assignment_id == submitted_to
+    assert page._row.student == mia.session.person.number
     rows = run(load_grading_list(omar.session, assignment=page.assignment_id)).rows
     other = next(row for row in rows if row.grade is None and row.student != page._row.student)
     run(save_grade_draft(omar.session, assignment=page.assignment_id, row=other, points=100, feedback=""))
@@ -166,7 +177,7 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     second = watcher.leader
     assert second.term > first.term
     assert launcher.focusWidget() is step_button, "another key press must not reach a different button"
-    assert f"{second.name} was elected in term {second.term}." in picture.events.text()
+    assert f"{second.name} won election {second.term}." in picture.events.text()
     assert f"Class continues without computer {first.name}" in picture.headline.text()
     assert submit_homework(run, launcher) is mia
     run.until(lambda: tour.SUBMIT in launcher.tour.done)

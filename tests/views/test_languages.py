@@ -28,18 +28,26 @@ from tests.views.clipping import find_clipped_text
 from tests.views.inventory import DIALOGS, MACHINE_BY_USER, reachable_routes
 from tests.views.sample_courses import load_course
 from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
-from tests.views.tour_inspector import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
+from tests.views.tour_inspector import (
+    TOUR_TIMEOUT_S,
+    Inspector,
+    SmallScreenInspector,
+    format_problems,
+    run_tour,
+)
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(TOUR_TIMEOUT_S + 300)]
 
+LONGEST_LANGUAGE = "fr"
 STAFF_MARK = "¤"
 
 TOLERANCE_PX = 2  # allows for rounding in font metrics
 
 
 @pytest.fixture(params=[tag for tag in i18n.available_languages() if tag != i18n.SOURCE_LANGUAGE])
-def language(themed_app, request: pytest.FixtureRequest) -> None:
+def language(themed_app, request: pytest.FixtureRequest) -> str:
     use_language(themed_app, request.param)
+    return request.param
 
 
 def find_clipped_columns(root: QWidget) -> list[str]:
@@ -135,9 +143,16 @@ class LanguageInspector(Inspector):
                 self.problems.setdefault(f"a student sees a staff string: {text}", name)
 
 
-@pytest.mark.usefixtures("cluster", "tutor_host", "language")
-def test_scenes_have_unique_mnemonics_and_no_clipping(school, run, tmp_path: Path) -> None:
-    inspector = LanguageInspector(WINDOW_SIZE)
+class LongestLanguageInspector(SmallScreenInspector):
+    """Checks mnemonics, and the layout on both small screens."""
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return find_mnemonic_clashes(root)
+
+
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_scenes_have_unique_mnemonics_and_no_clipping(school, run, tmp_path: Path, language: str) -> None:
+    inspector = LongestLanguageInspector() if language == LONGEST_LANGUAGE else LanguageInspector(WINDOW_SIZE)
     run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)
 

@@ -235,6 +235,8 @@ def test_grading_selects_a_student_and_counts_read_in_order(
         assert strip_isolates(summary).split("·")[1] in as_drawn(summary, is_rtl)
     omar.window.shell.navigate(Route("gradebook", course))
     omar.settle()
+    omar.choose_menu_item("gradebook.more", "gradebook.more.extras")
+    omar.settle()
     painted.clear()
     omar.window.grab()
     count = next(text for text in painted if strip_isolates(text).startswith("0 / "))

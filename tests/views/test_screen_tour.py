@@ -1,7 +1,7 @@
 """Checks on every scene of the screenshot tour, which must include every page.
 
-One pass checks accessibility on a small display at 200% scale, and enlarges each scene to 1366x768 to check
-that no text is cut off and nothing scrolls sideways.
+One pass checks accessibility, and resizes each scene to both small screens to check that no text is cut off
+and nothing scrolls sideways.
 """
 
 from __future__ import annotations
@@ -9,7 +9,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSize
 from PySide6.QtWidgets import QDialog, QWidget
 
 from lms_desktop.client.session import Role
@@ -20,28 +19,20 @@ from lms_desktop.views.shell.window import AppWindow
 from tests.screens import capture
 from tests.views.accessibility import find_clipped_widgets, find_elided_titles
 from tests.views.camera import Camera
-from tests.views.clipping import find_clipped_text, find_sideways_scrolling
+from tests.views.clipping import find_sideways_scrolling
 from tests.views.runner import Runner
-from tests.views.tour_inspector import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
+from tests.views.tour_inspector import (
+    TOUR_TIMEOUT_S,
+    Inspector,
+    SmallScreenInspector,
+    format_problems,
+    run_tour,
+)
 
 TINY = (683, 384)  # 1366x768 at 200 %
-LAPTOP = QSize(1366, 768)
 LARGE = (1920, 1080)
 
 pytestmark = pytest.mark.timeout(TOUR_TIMEOUT_S + 300)  # includes starting the school
-
-
-class LaptopInspector(Inspector):
-    """Also checks the layout of each scene at 1366x768."""
-
-    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
-        super().capture(name, widget, dialog)
-        root = dialog if dialog is not None else widget
-        size = widget.size()
-        self._resize(widget, dialog, LAPTOP)
-        for problem in find_clipped_text(root) + find_clipped_widgets(root) + find_sideways_scrolling(root):
-            self.problems.setdefault(f"at 1366x768, {problem}", name)
-        self._resize(widget, dialog, size)
 
 
 class ElisionInspector(Inspector):
@@ -65,7 +56,7 @@ class SidewaysInspector(Inspector):
 
 @pytest.mark.usefixtures("cluster", "tutor_host")
 def test_every_scene_is_accessible_and_fits(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
-    inspector = LaptopInspector()
+    inspector = SmallScreenInspector()
     run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)
     assert set(PAGES) == inspector.visited, "a page is missing from the screenshot tour"

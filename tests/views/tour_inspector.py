@@ -12,18 +12,19 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.focus import tab_order
 from tests.screens import capture
-from tests.views.accessibility import apply_layouts, find_accessibility_problems
+from tests.views.accessibility import apply_layouts, find_accessibility_problems, find_clipped_widgets
 from tests.views.barrier import LAYOUT_DEPTH
 from tests.views.camera import Camera
+from tests.views.clipping import find_clipped_text, find_sideways_scrolling
+from tests.views.school import NARROW_SIZE, SHORT_SIZE
 
-SMALL = (960, 540)  # 1920x1080 at 200 %
 TOUR_TIMEOUT_S = 1500.0  # three times what the tour takes on a busy computer; each wait has its own limit
 
 
 class Inspector(Camera):
     """A camera that checks each scene's widgets instead of saving a screenshot."""
 
-    def __init__(self, size: tuple[int, int] = SMALL) -> None:
+    def __init__(self, size: tuple[int, int] = SHORT_SIZE) -> None:
         super().__init__(Path(), [], size)
         self.problems: dict[str, str] = {}  # problem -> first scene that has it
         self.visited: set[str] = set()
@@ -73,6 +74,21 @@ class Inspector(Camera):
             apply_layouts()
             for area in window.findChildren(QAbstractScrollArea):  # They queue updates of their scroll bars.
                 QCoreApplication.sendPostedEvents(area, QEvent.Type.MetaCall)
+
+
+class SmallScreenInspector(Inspector):
+    """Also checks the layout of each scene at 1366x768 with 150% scaling, and at 1024x768."""
+
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        super().capture(name, widget, dialog)
+        root = dialog if dialog is not None else widget
+        for width, height in (SHORT_SIZE, NARROW_SIZE):  # in this order, because dialogs never narrow
+            self._resize(widget, dialog, QSize(width, height))
+            for problem in (
+                find_clipped_text(root) + find_clipped_widgets(root) + find_sideways_scrolling(root)
+            ):
+                self.problems.setdefault(f"at {width}x{height}, {problem}", name)
+        self._resize(widget, None, QSize(*self.size))
 
 
 def format_problems(inspector: Inspector) -> str:

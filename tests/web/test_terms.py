@@ -6,7 +6,7 @@ from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.lab import Classroom
 from tests.support.gradebook import paste, release
-from tests.support.terms import define_terms
+from tests.support.terms import define_terms, save_old_override
 from tests.web.phone import Phone, with_phone
 
 
@@ -17,8 +17,11 @@ def texts(element: Element | None) -> list[str]:
 
 def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
-        await define_terms(classroom.admin)
-        await paste(classroom, "15\t20")
+        autumn, *_later = await define_terms(classroom.admin)
+        await paste(classroom, "15")
+        await save_old_override(
+            classroom.instructor, classroom.course, autumn.id, classroom.students[0].person.number, 2000
+        )
         await release(classroom, classroom.assignment)
         form = (await create_course(classroom.instructor, Course("Form 8B", "", ""))).record_id
         students = tuple(student.person.number for student in classroom.students)

@@ -27,7 +27,7 @@ from lms_desktop.demo.content.homework import (
     save_grades,
     schedule_submissions,
 )
-from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
+from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC, SORTING_RUBRIC
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
 from lms_desktop.demo.school import ZONE, sample_courses
 from lms_desktop.resources import resource
@@ -210,7 +210,10 @@ async def _release_first_halves(classroom: Classroom) -> None:
 async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     await publish_reading(classroom, _SAMPLE["materials"][1])
     await publish_assignment(classroom, _sorting_reading())
-    await publish_worksheet(classroom, _SAMPLE["assignments"][1], school_time(2, DUE_AT))
+    worksheet = await publish_worksheet(classroom, _SAMPLE["assignments"][1], school_time(2, DUE_AT))
+    await rubrics.save_rubric(
+        classroom.instructor, course=classroom.course, assignment=worksheet, rubric=SORTING_RUBRIC
+    )
     plan = QuizPlan(_questions(bank, "Sorting"), QuizSettings(minutes=15, attempts=2))
     draft = QuizDraft(SORTING_QUIZ, "Read about sorting first.", school_time(3, DUE_AT), plan)
     await _publish_test(classroom, bank, draft)

@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, LatePolicy
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses.scheme import load_default_scheme, save_item_rule
 from lms_desktop.client.gradebook.settings import SCALE_PRESETS, parse_scale, save_manual_column, save_scheme
@@ -31,8 +31,9 @@ _SCALE: Final = parse_scale(_PRESET.text)
 async def save_weighted_scheme(classroom: Classroom) -> None:
     """Add weighted categories, a late policy and a scale. New items count as homework."""
     default = await load_default_scheme(classroom.instructor, classroom.course)
-    scheme = GradingScheme(
-        _CATEGORIES,
+    scheme = replace(
+        default,
+        categories=_CATEGORIES,
         weighted=True,
         late=LatePolicy(1000, 5000).counting_like(default.late),
         scale=_SCALE,

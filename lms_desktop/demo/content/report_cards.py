@@ -1,4 +1,4 @@
-"""The first term's grades and comments, and the report cards that the form tutor has finished so far."""
+"""The first term's grades and comments, and the report cards that the class teacher has finished so far."""
 
 from typing import Final
 
@@ -7,10 +7,7 @@ from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.demo.content.people import seat_number
 from lms_desktop.demo.content.terms import SECOND_TERM_DAY
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
-from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.terms import SchoolTerm
-
-TUTOR_GROUP: Final = Course("Form 10A", "10A", "Form time, notices and report cards.", 3)
 
 # (minimum percentage, comments to choose from), from the highest course total to the lowest.
 _ALGORITHMS_COMMENTS: Final = (
@@ -60,7 +57,7 @@ _TUTOR_COMMENTS: Final = {
     "lucas": "Lucas brings curiosity to everything, and has started a chess club at lunchtime.",
     "mateo": "Mateo represents the class on the student council with good sense.",
 }
-"""The form tutor's comments, by username. Only these students' report cards are released."""
+"""The class teacher's comments, by username. Only these students' report cards are released."""
 
 
 def schedule(

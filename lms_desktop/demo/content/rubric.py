@@ -1,4 +1,4 @@
-"""The demo's rubrics: for "Search by Halves", and for an assignment on any subject."""
+"""The demo's rubrics: for "Search by Halves", for "Sorting by Hand", and for an assignment on any subject."""
 
 from lms_desktop.assessment.rubrics import (
     Criterion,
@@ -26,6 +26,24 @@ SAMPLE_RUBRIC = Rubric(
             CriterionKind.DEDUCTIONS,
             1000,
             (RubricItem(4, "No reason why the loop ends", -200), RubricItem(5, "Wrong worst case", -300)),
+        ),
+    )
+)
+SORTING_RUBRIC = Rubric(
+    (
+        Criterion(
+            1,
+            "Steps",
+            CriterionKind.LEVELS,
+            2000,
+            (RubricItem(1, "Every pass is shown", 2000), RubricItem(2, "Passes are missing", 1000)),
+        ),
+        Criterion(
+            2,
+            "Explanation",
+            CriterionKind.LEVELS,
+            1000,
+            (RubricItem(3, "Easy to follow", 1000), RubricItem(4, "Hard to follow", 500)),
         ),
     )
 )

@@ -13,15 +13,14 @@ SECOND_TERM_DAY: Final = week_start(5)
 _SECOND_TERM_LENGTH: Final = timedelta(weeks=8)
 
 
-async def define_terms(administrator: Session) -> tuple[SchoolTerm, SchoolTerm]:
-    """Save the terms, and return them in order. Their names suit any season."""
+async def define_terms(administrator: Session) -> None:
+    """Save the school year and its terms. Their names suit any season."""
     first_day = school_date(week_start(1))
     year = suggest_next_term([], first_day).year
     last_day = school_date(SECOND_TERM_DAY) - timedelta(days=1)
     first = new_term(year, "Term 1", first_day, last_day)
     second = new_term(year, "Term 2", school_date(SECOND_TERM_DAY), last_day + _SECOND_TERM_LENGTH)
     await save_terms(administrator, (first, second))
-    return first, second
 
 
 async def find_current_term(session: Session) -> SchoolTerm:

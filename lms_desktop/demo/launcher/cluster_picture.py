@@ -84,7 +84,7 @@ class ClusterPicture(Card):
             return
         self._shown = shown
         term = max(state.term for state in watcher.states.values())
-        self.term.setText(_("Election term {term}").format(term=term))
+        self.term.setText(_("Election {number}").format(number=term))
         text, tone = describe_cluster(watcher)
         if text != self.headline.text():
             self.headline.set_message(text, tone)

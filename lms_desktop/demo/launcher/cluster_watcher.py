@@ -132,7 +132,7 @@ class ClusterWatcher:
         is_failover = previous is not None and previous.leader in self.off
         self.elections.append(SeenElection(leader.name, leader.term, after, is_failover))
         self.events.append(
-            _("Computer {name} was elected in term {term}.").format(name=leader.name, term=leader.term)
+            _("Computer {name} won election {number}.").format(name=leader.name, number=leader.term)
         )
 
     async def _load_latest_change(self, leader: WatchedNode) -> None:

@@ -10,7 +10,8 @@ from typing import Final
 from lms_desktop.client.courses.course import list_courses, load_course_details
 from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.session import Session
-from lms_desktop.demo.content import algorithms, discussions, report_cards
+from lms_desktop.demo.content import algorithms, discussions
+from lms_desktop.demo.content.people import CLASS_TITLE
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.screen.page import Route
@@ -69,7 +70,7 @@ DETOURS: Final = (
         "print",
         N_("Finish the report cards"),
         _TEACHER,
-        partial(_find_course_page, "report_cards", report_cards.TUTOR_GROUP.title),
+        partial(_find_course_page, "report_cards", CLASS_TITLE),
     ),
     Detour("card", "grades", N_("Read a report card as a student"), STUDENTS[0].username, _find_own_card),
 )

@@ -21,6 +21,7 @@ from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import SubmissionType, get_assignment
 from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.submissions.submission_status import (
     list_grading_summaries,
     list_outstanding_assignments,
@@ -83,8 +84,8 @@ def provide_homework(school: DemoSchool) -> Path:
     return folder
 
 
-async def _show_open_assignment(shell: Shell, options: LauncherOptions) -> None:
-    session = shell.session
+async def find_open_assignment(session: Session) -> Route:
+    """Return the page of an assignment that accepts the tour's homework, or else the student's work."""
     now = await session.now_ms()
     statuses = await session.query(list_outstanding_assignments, session.person.number, now, ())
     for status in sorted(statuses, key=lambda status: status.due < now):  # overdue work last
@@ -93,9 +94,12 @@ async def _show_open_assignment(shell: Shell, options: LauncherOptions) -> None:
             row.content.submission_type is SubmissionType.FILES and not row.content.required_files
         )
         if row.quiz is None and takes_any_file and status.accepts_submissions(now):
-            shell.navigate(Route("assignment", status.assignment, status.course_title))
-            return
-    shell.navigate(Route("my_submissions"))
+            return Route("assignment", status.assignment, status.course_title)
+    return Route("grades")
+
+
+async def _show_open_assignment(shell: Shell, options: LauncherOptions) -> None:
+    shell.navigate(await find_open_assignment(shell.session))
 
 
 async def _has_receipt(session: Session, after: int) -> bool:
@@ -106,8 +110,22 @@ async def _has_receipt(session: Session, after: int) -> bool:
     return False
 
 
+async def _find_submitted_work(session: Session) -> Route | None:
+    """Return the grading page of the newest submission by the first step's student, unless it is graded."""
+    for student in await session.query(list_keys_by_username, SUBMIT.username):
+        for newest in (await session.query(list_student_submissions, student.person, ()))[:1]:
+            work = await load_grading_list(session, assignment=newest.assignment, students=[student.person])
+            if work.rubric is not None and any(row.needs_grading for row in work.rows):
+                return Route("grading", newest.assignment, newest.course_title, student.person)
+    return None
+
+
 async def _show_ungraded_work(shell: Shell, options: LauncherOptions) -> None:
+    """Open the work from the first step or, if the user skipped that step, other work with a rubric."""
     session = shell.session
+    if route := await _find_submitted_work(session):
+        shell.navigate(route)
+        return
     summaries = await session.query(list_grading_summaries, session.person.number, ())
     for summary in sorted(summaries, key=lambda summary: -summary.to_grade):
         (row,) = await session.query(get_assignment, summary.assignment)

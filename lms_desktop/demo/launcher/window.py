@@ -7,8 +7,8 @@ import contextlib
 from typing import TYPE_CHECKING, Final
 
 from PySide6.QtCore import QSize, Qt, QTimer
-from PySide6.QtGui import QCloseEvent
-from PySide6.QtWidgets import QProgressBar, QWidget
+from PySide6.QtGui import QCloseEvent, QResizeEvent
+from PySide6.QtWidgets import QBoxLayout, QProgressBar, QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.demo.launcher.accounts import DemoAccountsDialog
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from lms_desktop.demo.school import DemoPerson, DemoSchool
 
 SIZE: Final = QSize(1180, 690)
+MIN_TWO_COLUMN_WIDTH: Final = 1000
 POLL_INTERVAL_MS: Final = 400
 SEED_TASK: Final = "seed"
 ROLES: Final = (
@@ -102,7 +103,7 @@ class DemoLauncherWindow(QWidget):
         header = hbox(
             IconLabel("school", "accent", 32), title, self.progress, self._accounts, gap=14, stretch=1
         )
-        roles = hbox(gap=16)
+        roles = hbox(gap=6)
         buttons = []
         for name, person, icon_name, text, _caption in ROLES:
             buttons.append(
@@ -118,7 +119,7 @@ class DemoLauncherWindow(QWidget):
             caption = self.captions[person.username]
             caption.setAlignment(Qt.AlignmentFlag.AlignHCenter)
             roles.addLayout(vbox(buttons[-1], caption, gap=4), 1)
-        panels = hbox(gap=16)
+        panels = self._panels = hbox(gap=16)
         panels.addLayout(vbox(self.tour, self.model, gap=12, stretch=0), 1)
         panels.addWidget(self.picture, 1)
         page = ScrollPage(header, roles, panels, gap=12, padding=18)
@@ -323,6 +324,12 @@ class DemoLauncherWindow(QWidget):
             self._poll_soon()
         else:
             await self.school.restart(node)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        directions = QBoxLayout.Direction
+        is_wide = self.width() >= MIN_TWO_COLUMN_WIDTH
+        self._panels.setDirection(directions.LeftToRight if is_wide else directions.TopToBottom)
 
     def closeEvent(self, event: QCloseEvent) -> None:
         super().closeEvent(event)

@@ -25,6 +25,7 @@ from lms_desktop.views.annotations.layers import LineLayer, PageLayer
 from lms_desktop.views.annotations.stray_annotations import StrayAnnotationsBanner
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import attach_menu, hbox, icon_button, label, shortcut
+from lms_desktop.views.widgets.lists import move_to_overflow
 
 MAX_UNDO = 500
 TOOLS = (
@@ -94,10 +95,10 @@ class AnnotationEditor(QWidget):
         self._tool_buttons = {}
         for tool, name, symbol, key, text in TOOLS:
             tool_button = icon_button(
-                symbol, f"annotations.{name}", _(text), partial(self._choose_tool, tool)
+                symbol, f"annotations.{name}", _(text), partial(self._toggle_tool, tool)
             )
             tool_button.setCheckable(True)
-            shortcut(self, key, tool_button.click)
+            shortcut(self, key, partial(self._choose_tool, tool))
             self._tool_buttons[tool] = tool_button
         self._swatches = {colour: _swatch(colour) for colour in COLOUR_NAMES}
         self._colour_button = attach_menu(
@@ -119,6 +120,7 @@ class AnnotationEditor(QWidget):
         list_button.toggled.connect(self._view.list.setVisible)
         others = (self._colour_button, self._undo_button, self._redo_button, list_button)
         self.setLayout(hbox(*self._tool_buttons.values(), *others, gap=0))
+        move_to_overflow(self._tool_buttons[None], *others)
 
     def show_student(self, row: GradingRow) -> None:
         """Load or reload a student's annotations. Moving to another student sends any edits."""
@@ -191,7 +193,13 @@ class AnnotationEditor(QWidget):
                 self._view.layer.scroll_to(step.forward.annotation)
         return step
 
+    def _toggle_tool(self, tool: AnnotationKind | None) -> None:
+        """Choose a tool, or go back to selecting if its button was already pressed."""
+        self._choose_tool(tool if self._tool_buttons[tool].isChecked() else None)
+
     def _choose_tool(self, tool: AnnotationKind | None) -> None:
+        if not self._tool_buttons[tool].isEnabled():
+            return
         self._view.file.focus()
         if isinstance(self._view.layer, LineLayer) and tool is AnnotationKind.COMMENT:
             self._view.layer.add_comment()

@@ -23,7 +23,7 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.attendance.register import mark_label
 from lms_desktop.i18n import _
 from lms_desktop.school.attendance.attendance import Mark
-from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
+from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.direction import displayed, logical_margins, mirrored
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
@@ -31,6 +31,8 @@ from lms_desktop.views.widgets.tables import ROOT_INDEX, Index
 from lms_desktop.views.widgets.theme import theme
 
 MARK_TONES = {Mark.PRESENT: "success", Mark.LATE: "warning", Mark.ABSENT: "danger", Mark.EXCUSED: "accent"}
+MARK_ICONS = {Mark.PRESENT: "check", Mark.LATE: "clock", Mark.ABSENT: "close", Mark.EXCUSED: "minus"}
+"""Letters would not do: in Arabic, those for absent and excused differ by one dot."""
 _BUTTON_COLOURS = {"": ("surface", "muted"), "success": ("success_soft", "success")}
 """The (fill, text) colours of a mark's button, by tone.
 
@@ -47,7 +49,7 @@ MIN_ROWS = 10
 
 
 def mark_keys() -> dict[Mark, str]:
-    """Return each attendance mark's letter in the user's language. It is both a label and a shortcut."""
+    """Return each attendance mark's letter in the user's language. It is the mark's shortcut."""
     # Translators: the keys for Present, Late, Absent and Excused. Use four capitals or caseless letters.
     return dict(zip(MARK_TONES, _("P, L, A, E").split(", "), strict=True))
 
@@ -142,10 +144,10 @@ class _RollDelegate(QStyledItemDelegate):
             painter.drawRoundedRect(option.rect.adjusted(2, 1, -2, -1), 6, 6)
         icon("person", "accent").paint(painter, _link_rect(option.rect))
         self._paint_text(painter, option, entry)
-        painter.setFont(strong_font(option.font))
-        keys = mark_keys()
         for mark, rect in _button_rects(option.rect).items():
-            self._paint_button(painter, rect, keys[mark], MARK_TONES[mark] if mark is entry.mark else "")
+            self._paint_button(
+                painter, rect, MARK_ICONS[mark], MARK_TONES[mark] if mark is entry.mark else ""
+            )
         painter.restore()
 
     def _paint_borders(self, painter: QPainter, cell: QRect, *, is_last: bool) -> None:
@@ -177,14 +179,13 @@ class _RollDelegate(QStyledItemDelegate):
             elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, area.width())
             painter.drawText(area, alignment, displayed(elided))
 
-    def _paint_button(self, painter: QPainter, rect: QRect, letter: str, tone: str) -> None:
+    def _paint_button(self, painter: QPainter, rect: QRect, icon_name: str, tone: str) -> None:
         palette = theme.palette
         fill, text = _BUTTON_COLOURS.get(tone, (tone, "surface"))
         painter.setPen(QColor(getattr(palette, tone or "border")))
         painter.setBrush(QColor(getattr(palette, fill)))
         painter.drawRoundedRect(rect, 6, 6)
-        painter.setPen(QColor(getattr(palette, text)))
-        painter.drawText(rect, Qt.AlignmentFlag.AlignCenter, letter)
+        icon(icon_name, text).paint(painter, rect.adjusted(6, 6, -6, -6))
 
 
 class RollGrid(QTableView):

@@ -27,7 +27,7 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.attendance.grid import RollEntry, RollGrid, mark_keys
+from lms_desktop.views.attendance.grid import MARK_ICONS, RollEntry, RollGrid, mark_keys
 from lms_desktop.views.attendance.routes import lesson_route, lesson_title
 from lms_desktop.views.end_lesson import end_lesson_button
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -44,12 +44,12 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.notifications import ToastAction
 
 SIGNED_IN_POLL_MS = 15_000
-SEPARATOR = "  ·  "
 
 
 def _describe_dispute(marks: Iterable[DisputedMark]) -> str:
@@ -87,7 +87,7 @@ class LessonPage(Page):
         self._signed_in: set[int] = set()
         self._title = ElidedLabel("", "title")
         self._status = ElidedLabel("", "small")
-        self._counts = label("", "small", wrap=True)
+        self._counts = {mark: label("", "small") for mark in (*MARK_ICONS, Mark.UNMARKED)}
         self.grid = RollGrid()
         self.grid.marked.connect(lambda entry, mark: self._mark({entry.student: mark}))
         self.grid.student_opened.connect(lambda entry: open_student(context, entry.student, entry.name))
@@ -107,7 +107,7 @@ class LessonPage(Page):
                 header,
                 toolbar,
                 self.grid,
-                hbox(self._counts, end, stretch=0),
+                hbox(self._build_legend(), end, stretch=0),
                 margins=(24, 10, 24, 8),
                 stretch=2,
             )
@@ -203,12 +203,20 @@ class LessonPage(Page):
             return _("Saved on this computer, waiting to sync")
         return _("Saved") if self._lesson.exists else _("Attendance has not been taken yet")
 
+    def _build_legend(self) -> FlowLayout:
+        """Put each button's icon beside the name and count of its mark."""
+        entries = [
+            wrap_layout(hbox(IconLabel(icon_name, "muted", 14), self._counts[mark], 8, gap=4))
+            for mark, icon_name in MARK_ICONS.items()
+        ]
+        return FlowLayout(*entries, self._counts[Mark.UNMARKED], align_left=True)
+
     def _show_counts(self, entries: Iterable[RollEntry]) -> None:
         counts = Counter(entry.mark for entry in entries)
         names = {mark: f"{mark_label(mark)} ({key})" for mark, key in mark_keys().items()}
         names[Mark.UNMARKED] = mark_label(Mark.UNMARKED)
-        parts = [_("{mark}: {count}").format(mark=name, count=counts[mark]) for mark, name in names.items()]
-        self._counts.setText(SEPARATOR.join(parts))
+        for mark, name in names.items():
+            self._counts[mark].setText(_("{mark}: {count}").format(mark=name, count=counts[mark]))
 
     def _show_disputes(self, entries: list[RollEntry]) -> None:
         heading = _("These students were marked differently on two computers. Choose a mark for each.")

@@ -72,7 +72,10 @@ def _count_column(mark: Mark | None) -> Column[StudentTotals]:
     def count(row: StudentTotals) -> int:
         return row.summary.count(mark)
 
-    return Column(mark_label(mark), lambda row: str(count(row)), NUMBER_WIDTH, right=True, key=count)
+    is_minor = mark not in (None, Mark.ABSENT)
+    return Column(
+        mark_label(mark), lambda row: str(count(row)), NUMBER_WIDTH, right=True, key=count, minor=is_minor
+    )
 
 
 class AddLessonDialog(Dialog):
@@ -117,7 +120,7 @@ class AttendancePage(Page):
         )
         self.lessons = self._build_lessons()
         self.students = self._build_students()
-        selection = hbox(self._open, self._delete, None)
+        selection = FlowLayout(self._open, self._delete, align_left=True)
         tables = hbox(vbox(self.lessons, selection, stretch=0), self.students, gap=16)
         tables.setStretch(0, 2)
         tables.setStretch(1, 3)

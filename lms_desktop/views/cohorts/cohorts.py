@@ -7,24 +7,33 @@ from collections.abc import Callable, Iterable, Sequence
 from msgspec.structs import replace
 from PySide6.QtWidgets import QLineEdit, QWidget
 
+from lms_desktop.client.class_teachers import rename_class_page
 from lms_desktop.client.cohorts import cohorts as api
+from lms_desktop.client.courses.years import load_current_year, load_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.people.people import list_people
-from lms_desktop.school.report_cards.tutor_groups import TutorGroupRow, TutorGroupSet, list_tutor_groups
+from lms_desktop.school.report_cards.class_teachers import (
+    ClassTeacherRow,
+    ClassTeachersSet,
+    list_class_teachers,
+)
 from lms_desktop.text.folding import matches_query
-from lms_desktop.views.cohorts.tutor_group import TutorGroupDialog
+from lms_desktop.views.cohorts.class_teachers import ClassTeachersDialog
+from lms_desktop.views.cohorts.membership_dates import MemberDatesDialog
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.year_chooser import YearChooser
 
 
 async def confirm_departures(
@@ -73,7 +82,8 @@ class _CohortListDialog(Dialog):
         self._empty = label(
             _("No classes yet. An administrator can create them or import a roster."), "muted", wrap=True
         )
-        self.add(label(hint, "muted", wrap=True), self._search, self.table, self._empty)
+        self.filters = hbox(self._search, stretch=0)
+        self.add(label(hint, "muted", wrap=True), self.filters, self.table, self._empty)
         self._empty.hide()
         self.refresh()
 
@@ -81,7 +91,11 @@ class _CohortListDialog(Dialog):
         self.tasks.start(self.load(), key="load", on_error=self.show_error)
 
     async def load(self) -> None:
-        self._cohorts = await self.context.session.query(list_cohorts)
+        """Load the classes and pass them to `show_cohorts`."""
+        raise NotImplementedError
+
+    def show_cohorts(self, cohorts: Sequence[CohortRow]) -> None:
+        self._cohorts = cohorts
         self._empty.setVisible(not self._cohorts)
         self._filter()
 
@@ -96,12 +110,15 @@ class CohortsDialog(_CohortListDialog):
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         hint = _("To enrol a class in a course, open the course and choose People, then Classes.")
-        has_tutor_groups = context.session.supports(TutorGroupSet)
+        is_updated = context.session.supports(ClassTeachersSet)
         columns = [Column(_("Courses"), self._format_courses, muted=True)]
-        if has_tutor_groups:
-            columns.insert(0, Column(_("Tutor group"), self._format_tutor_group))
+        if is_updated:
+            columns.insert(0, Column(_("Class teacher"), self._format_teachers))
         super().__init__(parent, context, "classes", hint, *columns)
-        self._tutor_groups: dict[int, TutorGroupRow] = {}
+        self._year = YearChooser("classes.year")
+        self._year.currentIndexChanged.connect(lambda _index: self.refresh())
+        self.filters.addWidget(self._year)
+        self._teachers: Sequence[ClassTeacherRow] = ()
         self._course_titles: dict[int, str] = {}
         new = button(_("&New class ..."), "classes.new", icon_name="plus", on_click=lambda: self._open(None))
         self._edit = button(
@@ -113,47 +130,53 @@ class CohortsDialog(_CohortListDialog):
         self._delete = button(
             _("De&lete ..."), "classes.delete", icon_name="close", on_click=self._confirm_delete
         )
-        self._tutor_group = button(
-            _("&Tutor group ..."), "classes.tutor_group", on_click=self._choose_tutor_group
-        )
-        set_visible(self._tutor_group, has_tutor_groups)
-        self.add(hbox(new, self._edit, self._tutor_group, self._delete, None))
+        self._teacher = button(_("Class &teacher ..."), "classes.teacher", on_click=self._choose_teachers)
+        self._dates = button(_("Dates ..."), "classes.dates", on_click=self._open_dates)
+        for action in (self._teacher, self._dates):
+            set_visible(action, is_updated)
+        self.add(FlowLayout(new, self._edit, self._teacher, self._dates, self._delete, align_left=True))
         self.table.row_activated.connect(self._open)
         self.table.row_selected.connect(self._on_selected)
         self._on_selected(None)
 
     async def load(self) -> None:
         session = self.context.session
-        self._course_titles = {
-            row.course: row.content.title for row in await session.query(list_courses, session.person.number)
-        }
-        if session.supports(TutorGroupSet):
-            self._tutor_groups = {
-                row.cohort: row for row in await session.query(list_tutor_groups) if not row.archived
-            }
-        await super().load()
+        courses = await session.query(list_courses, session.person.number)
+        self._course_titles = {row.course: row.content.title for row in courses if not row.is_class_page}
+        if session.supports(ClassTeachersSet):
+            # A finished year keeps its teachers. A class that has outlived its page needs a new one.
+            pages = {row.course for row in courses if row.finished or not row.archived}
+            self._teachers = [row for row in await session.query(list_class_teachers) if row.course in pages]
+        current = await load_current_year(session)
+        years = await load_years(session)
+        if years and current is None:
+            # Classes that are created now join the next year when it is added.
+            years.append(replace(years[-1], id=0, name=_("Next year"), finished=False))
+        self._year.set_years(years, self._year.year_id() or (current.id if current else 0))
+        self.show_cohorts(await api.load_cohorts(session, self._year.year_id()))
 
-    def _format_tutor_group(self, row: CohortRow) -> str:
-        group = self._tutor_groups.get(row.cohort)
-        return group.title if group else "–"
+    def _format_teachers(self, row: CohortRow) -> str:
+        return ", ".join(teacher.name for teacher in self._teachers if teacher.cohort == row.cohort) or "–"
 
-    def _choose_tutor_group(self) -> None:
+    def _choose_teachers(self) -> None:
         if (row := self.table.selected_row()) is not None:
-            group = self._tutor_groups.get(row.cohort)
-            dialog = TutorGroupDialog(self, self.context, row, group.course if group else None)
+            dialog = ClassTeachersDialog(self, self.context, row)
             dialog.accepted.connect(self.refresh)
             dialog.open()
 
+    def _open_dates(self) -> None:
+        if (row := self.table.selected_row()) is not None:
+            MemberDatesDialog(self, self.context, row.cohort).open()
+
     def _format_courses(self, row: CohortRow) -> str:
-        return ", ".join(sorted(self._course_titles.get(course, "") for course in row.courses))
+        return ", ".join(sorted(filter(None, map(self._course_titles.get, row.courses))))
 
     def _on_selected(self, row: CohortRow | None) -> None:
-        self._edit.setEnabled(row is not None)
-        self._tutor_group.setEnabled(row is not None)
-        self._delete.setEnabled(row is not None)
+        for action in (self._edit, self._teacher, self._dates, self._delete):
+            action.setEnabled(row is not None)
 
     def _open(self, row: CohortRow | None) -> None:
-        EditCohortDialog(self, self.context, row, self.refresh).open()
+        EditCohortDialog(self, self.context, row, self.refresh, self._year.year_id()).open()
 
     def _confirm_delete(self) -> None:
         row = self.table.selected_row()
@@ -174,10 +197,15 @@ class CohortsDialog(_CohortListDialog):
 
 
 class EditCohortDialog(Dialog):
-    """Edits a class's name and members, or creates a class if `row` is None."""
+    """Edits a class's name and members, or creates a class in the year `year_id` if `row` is None."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, row: CohortRow | None, on_done: Callable[[], None]
+        self,
+        parent: QWidget,
+        context: PageContext,
+        row: CohortRow | None,
+        on_done: Callable[[], None],
+        year_id: int = 0,
     ) -> None:
         super().__init__(
             parent,
@@ -190,6 +218,8 @@ class EditCohortDialog(Dialog):
         self._session = context.session
         self._context = context
         self._cohort = row.cohort if row else None
+        self._year_id = row.year if row else year_id
+        self._saved_title = row.title if row else ""
         self._members = set(row.members if row else ())
         self._title = line_edit(
             "edit_class.title", _("Name"), row.title if row else "", limits.MAX_TITLE_LENGTH
@@ -216,7 +246,7 @@ class EditCohortDialog(Dialog):
         selected = set(self.choices.selected_people())
         if not title:
             raise InvalidInputError(_("Enter a name for the class."))
-        await api.check_title_available(self._session, title, self._cohort)
+        await api.check_title_available(self._session, title, self._cohort, self._year_id)
 
         def change(row: CohortRow) -> CohortRow:
             members = tuple(sorted(set(row.members) - (self._members - selected)))
@@ -229,7 +259,10 @@ class EditCohortDialog(Dialog):
             cohort=self._cohort,
             added=selected - self._members,
             removed=self._members - selected,
+            year=self._year_id,
         )
+        if self._cohort and title != self._saved_title:
+            await rename_class_page(self._session, cohort=self._cohort, title=title)
 
 
 class CourseCohortsDialog(_CohortListDialog):
@@ -249,6 +282,9 @@ class CourseCohortsDialog(_CohortListDialog):
         self.add(hbox(self._toggle, None))
         self.table.row_selected.connect(self._on_selected)
         self._on_selected(None)
+
+    async def load(self) -> None:
+        self.show_cohorts(await api.load_course_cohorts(self.context.session, self._course))
 
     def _on_selected(self, row: CohortRow | None) -> None:
         self._toggle.setEnabled(row is not None)

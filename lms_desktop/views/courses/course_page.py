@@ -7,19 +7,32 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QTabWidget
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QStackedWidget, QTabWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.versions import content_to_edit
-from lms_desktop.client.session import Role
-from lms_desktop.i18n import N_, _
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.dialogs import CopyCourseDialog, CourseDialog
+from lms_desktop.views.rollover.course_setup import PendingCopyBanner
 from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
-from lms_desktop.views.widgets.common import Banner, ElidedLabel, button, hbox, named, pill, vbox, wrap_layout
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    button,
+    hbox,
+    named,
+    pill,
+    relabel,
+    restyle,
+    vbox,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import more_menu
@@ -53,14 +66,34 @@ TABS = {
         N_("Question bank"), "quizzes.bank.bank_page", "ItemBankPage", lambda course: course.is_staff
     ),
     "people": _Tab(N_("People"), "courses.people", "CoursePeoplePage", lambda course: not course.is_student),
+    "own_cards": _Tab(
+        N_("Report cards"),
+        "report_cards.card_view",
+        "OwnCardListPage",
+        lambda course: course.is_student and course.is_class_page,
+    ),
 }
+CLASS_TABS = ("announcements", "attendance", "report_cards", "own_cards")
+"""The only tabs of a class's page (`CourseRow.is_class_page`)."""
+SHORT_HEIGHT = 600
+"""In a window of fewer pixels, the title moves to the top bar and the buttons move beside the tabs."""
+
+
+def list_tabs(session: Session, course: CourseRow, *, has_report_cards: bool) -> list[str]:
+    """Return the keys of the `TABS` that the user sees in a course."""
+    if course.is_class_page:
+        names = list(CLASS_TABS)
+    else:
+        names = [name for name in TABS if name != "report_cards" or has_report_cards]
+    return [name for name in names if TABS[name].is_visible(course) and session.supports(TABS[name].requires)]
 
 
 class CoursePage(Page):
     """A course's header and tabs. `route.key` is the course ID.
 
     The Plan tab opens first, unless `route.name` or `route.item` is the key of another entry in `TABS`. If
-    `route.item` is a person's ID, the People tab opens.
+    `route.item` is a person's ID, the People tab opens. A tab that `route.name` names interprets
+    `route.item` itself.
     """
 
     reload_on = Changes.COURSES | Changes.ANNOUNCEMENTS | Changes.PEOPLE
@@ -78,6 +111,7 @@ class CoursePage(Page):
         self._copy_notice = Banner(
             "", "accent", button(_("&Copy course ..."), "course.copy", on_click=self._copy_course)
         )
+        self._pending_copy = PendingCopyBanner(context, self.tasks, self._course)
         self._archived = pill(_("Archived"), "warning")
         self._ask = button(
             _("&Ask the tutor"), "course.ask", icon_name="tutor", on_click=lambda: self._navigate_to("ask")
@@ -106,22 +140,18 @@ class CoursePage(Page):
         self._current: Page = self
         self.tabs = named(QTabWidget(), "course.tabs", _("Course navigation"))
         named(self.tabs.tabBar(), "course.tab_bar", _("Course navigation"))
-        wanted = (route.name, "people" if isinstance(route.item, int) else route.item)
+        tab_of_item = "people" if isinstance(route.item, int) else route.item
+        wanted = route.name if route.name in TABS else tab_of_item
         for name, tab in TABS.items():
             index = self.tabs.addTab(wrap_layout(vbox()), _(tab.title))
-            if name in wanted:
+            if name == wanted:
                 self.tabs.setCurrentIndex(index)
         self.tabs.currentChanged.connect(lambda: self._open_tab() if self._pages else None)
-        header = hbox(
-            self._tile,
-            4,
-            vbox(self._title, self._subtitle, gap=0),
-            self._archived,
-            self._ask,
-            self._preview,
-            self._tutor,
-            self._more,
-            stretch=2,
+        self._is_compact = False
+        self._labels = {action: action.text().strip() for action in (self._preview, self._tutor)}
+        self._actions = wrap_layout(hbox(self._archived, self._ask, self._preview, self._tutor, self._more))
+        self._header = wrap_layout(
+            hbox(self._tile, 4, vbox(self._title, self._subtitle, gap=0), self._actions, stretch=2)
         )
         leave = button(
             _("&Leave student view"),
@@ -133,11 +163,12 @@ class CoursePage(Page):
             wrap_layout(
                 vbox(
                     Banner(notice, "accent", leave),
-                    header,
+                    self._header,
                     self._copy_notice,
+                    self._pending_copy,
                     self.tabs,
                     margins=(24, 6, 24, 0),
-                    stretch=3,
+                    stretch=4,
                 )
             )
         )
@@ -145,6 +176,30 @@ class CoursePage(Page):
     @property
     def innermost(self) -> Page:
         return self._current
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        is_compact = self.window().height() < SHORT_HEIGHT
+        if is_compact == self._is_compact:
+            return
+        self._is_compact = is_compact
+        for action, text in self._labels.items():
+            relabel(action, "" if is_compact else text, action.accessibleName())
+            action.setToolTip(action.accessibleName() if is_compact else "")
+        for action in (self._ask, *self._labels):
+            restyle(action, kind="quiet" if is_compact else "")
+        if is_compact:
+            self.tabs.setCornerWidget(self._actions)
+            self._actions.stackUnder(self.tabs.findChild(QStackedWidget))  # sets the tab order
+        else:
+            self.tabs.setCornerWidget(None)
+            self._header.layout().addWidget(self._actions)
+        self._actions.show()
+        self._header.setVisible(not is_compact)
+        self._update_top_bar()
+
+    def _update_top_bar(self) -> None:
+        self.retitled.emit(self._title.full_text if self._is_compact else self._route.title)
 
     def _open_tab(self) -> None:
         index = self.tabs.currentIndex()
@@ -159,31 +214,41 @@ class CoursePage(Page):
         self._current = self._pages[index]
         self._current.refresh()
 
+    @property
+    def help_key(self) -> str:
+        return f"course.{list(TABS)[self.tabs.currentIndex()]}"
+
     async def load(self) -> None:
         header = await courses_api.load_course_header(self.session, self._course)
         self._row = course = header.row
         if self._is_student_view:
             course = replace(course.as_visitor(), is_student=True)
-        taught = (
-            _("Taught by {names}").format(names=", ".join(header.instructors)) if header.instructors else ""
-        )
+        is_course = not course.is_class_page
+        teachers = ngettext("Class teacher: {names}", "Class teachers: {names}", len(header.instructors))
+        template = _("Taught by {names}") if is_course else teachers
+        taught = template.format(names=", ".join(header.instructors)) if header.instructors else ""
         groups = ", ".join(header.assisted_groups)
         assists = _("You are a teaching assistant for {groups}").format(groups=groups) if groups else ""
         self._title.set_full_text(course.content.title)
+        self._update_top_bar()
         self._subtitle.set_full_text("  ·  ".join(filter(None, (course.content.code, taught, assists))))
-        self._tile.set_icon("book", course_role(course.course, course.content.colour))
+        self._tile.set_icon(
+            "book" if is_course else "people", course_role(course.course, course.content.colour)
+        )
         self._archived.setVisible(course.archived)
         invitation = _("This course keeps its students and grades. To teach it again, make a copy.")
-        self._copy_notice.set_message(invitation if course.archived and course.is_staff else "", "accent")
-        self._tutor.setVisible(course.teaches)
+        self._copy_notice.set_message(
+            invitation if course.archived and course.is_staff and is_course else "", "accent"
+        )
+        if course.is_staff:
+            await self._pending_copy.load()
+        self._tutor.setVisible(course.teaches and is_course)
         for widget in (self._preview, self._more):
-            widget.setVisible(course.is_staff)
-        self._ask.setVisible(self.session.person.role == Role.STUDENT and not course.archived)
+            widget.setVisible(course.is_staff and is_course)
+        self._ask.setVisible(self.session.person.role == Role.STUDENT and is_course and not course.archived)
+        visible_tabs = list_tabs(self.session, course, has_report_cards=header.has_report_cards)
         for index, (name, tab) in enumerate(TABS.items()):
-            applies = name != "report_cards" or header.has_report_cards
-            self.tabs.setTabVisible(
-                index, applies and tab.is_visible(course) and self.session.supports(tab.requires)
-            )
+            self.tabs.setTabVisible(index, name in visible_tabs)
             unread = header.unread_announcements if name == "announcements" else 0
             self.tabs.setTabText(index, f"{_(tab.title)} ({unread})" if unread else _(tab.title))
         if not self._pages:

@@ -14,23 +14,31 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from lms_desktop.client.cohorts.cohorts import link_cohort, titles_by_member
+from lms_desktop.client.cohorts.cohorts import link_cohort, load_course_cohorts, titles_by_member
 from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
+from lms_desktop.client.courses.calendar_shift import DAYS_PER_WEEK
 from lms_desktop.client.courses.course import CourseDetails
+from lms_desktop.client.courses.years import (
+    load_course_years,
+    load_year_choices,
+    load_years,
+    set_course_years,
+)
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortRow
 from lms_desktop.school.courses.courses import Course, CourseRow, GroupRow
 from lms_desktop.text.folding import matches_query
 from lms_desktop.views.courses.form_dialog import FormDialog, format_save_label
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.people.roster_import import choose_roster_file
+from lms_desktop.views.rollover.course_setup import report_copy
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
@@ -94,7 +102,18 @@ class CourseDialog(FormDialog):
             self.language,
         )
         self.language.setVisible(self.session.supports_locales)
+        self._year_choices: dict[str, tuple[int, ...]] = {}
+        self.years = DropDown("course_dialog.years", _("School year"))
+        self._years_field = form_field(_("School &year"), self.years)
+        self._years_field.hide()
+        self.add(self._years_field)
+        self.tasks.start(self._load_years(), on_error=self.show_error)
         FormAutosave(self, context, str(self.course or "new"))
+
+    async def _load_years(self) -> None:
+        self._year_choices = await load_year_choices(self.session, self._old)
+        self.years.addItems(list(self._year_choices))
+        self._years_field.setVisible(len(self._year_choices) > 1)
 
     async def submit_form(self) -> None:
         title = self.require_text(self.title, _("a title"))
@@ -107,10 +126,14 @@ class CourseDialog(FormDialog):
             colour=self.colour.currentData(),
             locale=self.language.tag(),
         )
+        years = self._year_choices.get(self.years.currentText(), ())
         if self._old is None:
-            self.course = (await courses_api.create_course(self.session, content)).record_id
-        else:
-            await self._edit(self._old, content)
+            created = await courses_api.create_course(self.session, content, year=years[0] if years else 0)
+            self.course = created.record_id
+            return
+        if years and years != self._old.years:
+            await set_course_years(self.session, course=self.course, years=years)
+        await self._edit(self._old, content)
 
     async def _edit(self, old: CourseRow, content: Course) -> None:
         locale = replace(old, content=content).locale
@@ -244,7 +267,7 @@ class EnrolDialog(FormDialog):
     async def _load(self) -> None:
         available = await courses_api.list_students(self.session, course=self._course)
         members = await courses_api.list_students(self.session, course=self._course, enrolled=True)
-        cohorts = await self.session.query(list_cohorts)
+        cohorts = await load_course_cohorts(self.session, self._course)
         titles = titles_by_member(cohorts)
         self._available = frozenset(student.person for student in available)
         self.cohorts.set_cohorts(cohorts)
@@ -467,7 +490,6 @@ def _describe_candidate(candidate: staff_api.StaffCandidate) -> str:
     return _("administrator") if candidate.role == Role.ADMINISTRATOR else ""
 
 
-DAYS_PER_WEEK = 7
 DEFAULT_SHIFT_WEEKS = 26
 MAX_SHIFT_DAYS = 3_660
 
@@ -494,6 +516,10 @@ class CopyCourseDialog(FormDialog):
             "copy_dialog.weeks", _("Weeks later"), DEFAULT_SHIFT_WEEKS, MAX_SHIFT_DAYS // DAYS_PER_WEEK
         )
         self.days = self._build_spin_box("copy_dialog.days", _("Days later"), 0, DAYS_PER_WEEK - 1)
+        self.target = DropDown("copy_dialog.target", _("Dates"))
+        self.target.addItem(_("A number of weeks later"), 0)
+        self._target_field = form_field(_("Dates"), self.target)
+        self._target_field.hide()
         self.comments = named(
             QCheckBox(_("Include &comment bank")), "copy_dialog.comments", _("Include comment bank")
         )
@@ -531,6 +557,7 @@ class CopyCourseDialog(FormDialog):
         )
         self.add(
             hbox(form_field(_("&Title"), self.title), form_field(_("C&ode"), self.code), gap=16, stretch=0),
+            self._target_field,
             hbox(
                 form_field(_("&Weeks later"), self.weeks),
                 form_field(_("&Days later"), self.days),
@@ -563,10 +590,31 @@ class CopyCourseDialog(FormDialog):
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load(), key="plan", on_error=self.show_error)
 
+    async def _offer_years(self) -> None:
+        """Offer the school years after the course's own, and select the first."""
+        own = await load_course_years(self.session, await courses_api.get_course(self.session, self._course))
+        later = [
+            year
+            for year in await load_years(self.session)
+            if own and year.first > own[-1].last and not year.finished
+        ]
+        if later and self.target.count() == 1:
+            for year in later:
+                self.target.addItem(_("{year}, term for term").format(year=year.name), year.id)
+            self.target.setCurrentIndex(1)
+            self.target.currentIndexChanged.connect(lambda _index: self._refresh_preview())
+            self._target_field.show()
+
     async def _load(self) -> None:
+        await self._offer_years()
+        year_id = int(self.target.currentData())
+        for spin in (self.weeks, self.days):
+            spin.parentWidget().setVisible(not year_id)
         days = self.weeks.value() * DAYS_PER_WEEK + self.days.value()
         setup_ms = copy_api.SETUP_WINDOW_MS if self.schedule.isChecked() else None
-        plan = await copy_api.preview_copy(self.session, course=self._course, days=days, setup_ms=setup_ms)
+        plan = await copy_api.preview_copy(
+            self.session, course=self._course, days=days, year=year_id, setup_ms=setup_ms
+        )
         if self._plan is None:
             self.title.setText(plan.content.title)
             self.code.setText(plan.content.code)
@@ -642,12 +690,7 @@ class CopyCourseDialog(FormDialog):
             comments=self.comments.isChecked(),
             on_progress=self._on_progress,
         )
-        if failures:
-            text = ngettext("{n} item could not be copied.", "{n} items could not be copied.", len(failures))
-            reasons = "\n".join(f"{name}: {reason}" for name, reason in failures)
-            self.messages.warning(text.format(n=len(failures)), hint=reasons)
-        else:
-            self.messages.success(_("Course copied"))
+        report_copy(self.messages, failures, _("Course copied"))
 
 
 def _format_due_date(assignment: copy_api.CopiedAssignment, ms: int) -> str:

@@ -12,9 +12,11 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import EnrolmentRow
+from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.courses import GroupRow, MemberRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog, confirm_departures
+from lms_desktop.views.cohorts.membership_dates import MemberDatesDialog
 from lms_desktop.views.courses.dialogs import (
     EnrolDialog,
     GroupDialog,
@@ -91,6 +93,11 @@ class CoursePeoplePage(Page):
             "course.classes",
             on_click=lambda: CourseCohortsDialog(self, self.context, self.course).open(),
         )
+        self.dates = button(
+            _("Dates ..."),
+            "course.dates",
+            on_click=lambda: MemberDatesDialog(self, self.context, self.course).open(),
+        )
         self.groups = button(_("Gro&ups"), "course.groups", icon_name="people")
         self.reset_button = button(
             _("Reset passphrase ..."), "course.reset", icon_name="key", on_click=self._reset_students
@@ -105,6 +112,7 @@ class CoursePeoplePage(Page):
         actions = FlowLayout(
             wrap_layout(hbox(self.reset_button, self.unenrol)),
             self.invitations_button,
+            self.dates,
             self.groups,
             self.staff,
             self.classes,
@@ -139,6 +147,9 @@ class CoursePeoplePage(Page):
         can_manage = details.row.is_staff or self.session.person.role == Role.ADMINISTRATOR
         for widget in (self.enrol, self.unenrol, self.classes):
             widget.setVisible(can_manage and not details.row.archived)
+        self.dates.setVisible(
+            can_manage and not details.row.archived and self.session.supports(MembershipCorrect)
+        )
         for widget in (self.staff, self.reset_button):
             widget.setVisible(can_manage)
         self.groups.setVisible(details.can_edit and bool(details.progress))

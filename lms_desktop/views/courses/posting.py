@@ -67,7 +67,8 @@ class _CourseChoice(QWidget):
     ) -> None:
         super().__init__()
         self.course = row.course
-        self.title = f"{row.content.title} ({row.content.code})"
+        details = ", ".join(filter(None, (row.content.code, row.year_name)))
+        self.title = f"{row.content.title} ({details})"
         self._default_due = due
         self.box = check_box(name, escape_mnemonics(self.title))
         self.box.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)  # long titles
@@ -126,7 +127,7 @@ class _CourseChoice(QWidget):
             self.publish.at.set_timestamp(target.publish_at)
 
     def as_typed(self) -> PostTarget:
-        with suppress(InvalidInputError):  # a time that daylight saving skips
+        with suppress(InvalidInputError):  # a mistyped time, or one that daylight saving skips
             publish_at = self.publish.at.timestamp() if self.publish.enabled.isChecked() else None
             return PostTarget(self.course, self.due.timestamp(), publish_at, self.as_draft.isChecked())
         return PostTarget(self.course, as_draft=self.as_draft.isChecked())
@@ -188,7 +189,7 @@ class OtherCoursesField(QWidget):
     def set_courses(self, courses: Iterable[CourseRow]) -> None:
         """List those of `courses` to which the user can post."""
         for row in courses:
-            if row.is_staff and row.course != self._course:
+            if row.is_staff and not row.is_class_page and row.course != self._course:
                 name = f"{self.objectName()}.{row.course}"
                 self.choices[row.course] = choice = _CourseChoice(
                     name, row, self._context.zone, self._due, can_schedule=self._can_schedule

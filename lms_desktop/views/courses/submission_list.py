@@ -456,7 +456,7 @@ class SubmissionListPage(StudentListPage):
                 presorted=True,
                 link=student_link(context, lambda status: (status.student, status.name)),
             ),
-            Column(_("Username"), lambda status: status.username, 130, muted=True),
+            Column(_("Username"), lambda status: status.username, 130, muted=True, minor=True),
             Column(
                 _("Status"),
                 lambda status: self._get_badge(status)[0],

@@ -5,7 +5,7 @@ from typing import cast
 
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QBoxLayout, QRadioButton, QWidget
+from PySide6.QtWidgets import QBoxLayout, QCheckBox, QRadioButton, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizSettings
@@ -29,6 +29,7 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
+from lms_desktop.school.submissions.partners import PartnerName
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.form_dialog import FilesField
@@ -36,7 +37,7 @@ from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.grade_changes.category import CategoryField
 from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, hbox, label, named, vbox, wrap_layout
+from lms_desktop.views.widgets.common import Banner, hbox, label, named, set_visible, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import FormHost, form_field, line_edit
 from lms_desktop.views.widgets.due_date_edit import (
     DueDateNotice,
@@ -222,8 +223,15 @@ class SubmissionForm(QWidget):
             wrap=True,
         )
         self._paper_note.hide()
+        self._supports_partners = context.session.supports(PartnerName)
+        self._partners = named(QCheckBox(_("Allow partners")), "coursework.partners", _("Allow partners"))
+        self._partners.setToolTip(
+            _("One student submits and names classmates. You confirm them as you grade.")
+        )
+        self._partners.setChecked(old.allows_partners)
         choice = hbox(form_field(_("Students submit"), self._type), None)
-        self.setLayout(vbox(choice, self._files, self._paper_note, gap=12))
+        self.setLayout(vbox(choice, self._files, self._partners, self._paper_note, gap=12))
+        set_visible(self._partners, self._supports_partners)
         self._type.currentIndexChanged.connect(self._on_type_changed)
         self._type.activated.connect(self._suggest_files)
         self._type.activated.connect(self.type_chosen)
@@ -243,6 +251,7 @@ class SubmissionForm(QWidget):
 
     def _on_type_changed(self) -> None:
         self._files.setVisible(self.submission_type.kind.takes_files)
+        set_visible(self._partners, self._supports_partners and self.submission_type.kind.can_have_partners)
         self._paper_note.setVisible(self.submission_type is SubmissionType.PAPER)
         self._show_examples()
         self.type_changed.emit()
@@ -268,7 +277,12 @@ class SubmissionForm(QWidget):
             else ((), False, limits.DEFAULT_SUBMISSION_BYTES)
         )
         return replace(
-            content, submission_type=kind, required_files=files, required_files_only=only, max_bytes=max_bytes
+            content,
+            submission_type=kind,
+            required_files=files,
+            required_files_only=only,
+            max_bytes=max_bytes,
+            allows_partners=self._partners.isChecked(),
         )
 
 

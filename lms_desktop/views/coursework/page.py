@@ -175,6 +175,16 @@ class CourseworkPage(Page):
             _("This item is not available."), hint=_("It was deleted, or is still syncing.")
         )
 
+    @property
+    def help_key(self) -> str:
+        tab = Tab(self.tabs.currentIndex())
+        if tab in (Tab.DETAILS, Tab.SETTINGS) and self.work is not None:
+            if self.work.is_quiz:
+                return "new_quiz"
+            if self.work.content.kind.has_posts:
+                return "new_discussion"
+        return f"coursework.{tab.name.lower()}"
+
     async def load(self) -> None:
         work = await self._find()
         deleted = _("This draft was deleted. Restore it to save your changes.")

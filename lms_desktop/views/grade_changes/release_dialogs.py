@@ -22,7 +22,7 @@ from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.grade_changes.preview import ChangesTable, add_selection_links, conflict_banner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
-from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, relabel, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import CellCheck, Column, Table
@@ -64,7 +64,9 @@ class ReleaseDialog(Dialog):
         self._summary = Banner()
         self._effects = ChangesTable("release.changes", 4)
         self.table = self._create_table()
-        self.table.set_rows(preview.lines)
+        listed = [line for line in preview.lines if line.will_release or line.is_withheld]
+        self.table.set_rows(listed)
+        set_visible(self.table, bool(listed))
         self.table.fit_to_rows(5 if preview.release_count else 10)
         self.table.select(student)
         notice = label(
@@ -269,6 +271,8 @@ def _version_labels(row: GradingRow, submission: int | None) -> list[QWidget]:
     if all(version.submission == submission for version in row.versions):
         return []
     version = row.find_version(submission)
+    if version is None and submission is not None:
+        return [label(_("Submitted by a partner."), "muted")]
     text = _("No submission") if version is None else _("Version {number}").format(number=version.number)
     return [label(text, "muted")]
 

@@ -18,7 +18,7 @@ from lms_desktop.client.gradebook.explanation import (
     explain_items,
     explain_scheme,
     explain_total,
-    format_total,
+    format_result,
     total_title,
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -90,7 +90,7 @@ class CourseGradesPage(Page):
             _("Grades"),
             [
                 Column(_("Title"), lambda row: row.item.title, strong=True),
-                Column(_("Category"), lambda row: row.category, 120, muted=True),
+                Column(_("Category"), lambda row: row.category, 120, muted=True, minor=True),
                 Column(_("Points"), lambda row: row.score, 100, right=True),
                 Column(_("Notes"), lambda row: row.note, 190, tip=lambda row: row.note),
             ],
@@ -149,7 +149,7 @@ class CourseGradesPage(Page):
             vbox(label(name, "strong", wrap=True), label(value, wrap=True), gap=2)
             for name, value in explain_total(book, line)
         ]
-        total = label(format_total(book.scheme, line.percent), "display", wrap=True)
+        total = label(format_result(book.scheme, line), "display", wrap=True)
         rules = label(explain_scheme(book.scheme), "small", wrap=True)
         clear_layout(self._calculation.body)
         self._calculation.body.addLayout(

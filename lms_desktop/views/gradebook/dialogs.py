@@ -17,6 +17,7 @@ from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import (
@@ -41,6 +42,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.grade_changes.preview import (
@@ -96,6 +98,10 @@ class ManualColumnDialog(Dialog):
         self._term = None
         if book.terms:
             self._term = TermField("column_dialog.term", _("Term"), book, item)
+            if term is None and item is None and book.scheme.has_equal_terms:
+                # Without a term, the new column would not count in the year's total.
+                today = to_local(now_ms(), context.zone).date()
+                term = next((own.id for own in book.terms if own.contains(today)), None)
             if term is not None:
                 self._term.setCurrentIndex(self._term.findData(term))
             self.add(form_field(_("T&erm"), self._term))

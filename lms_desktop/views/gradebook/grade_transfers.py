@@ -74,7 +74,7 @@ class OfferGradesDialog(Dialog):
             self._extra_time.setText(_extra_time_text(percent))
             self._extra_time.setVisible(percent > 0)
         for row in await self._session.query(list_courses, self._student):
-            if row.is_student and not row.archived and row.course != self._course:
+            if row.is_student and not (row.archived or row.is_class_page) and row.course != self._course:
                 members = await self._session.query(list_members, row.course)
                 staff = ", ".join(member.name for member in members if member.staff)
                 self._target.addItem(f"{row.content.title} ({staff})", str(row.course))

@@ -22,7 +22,7 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
-from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_result
 from lms_desktop.client.gradebook.terms import term_columns, term_name
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
@@ -43,7 +43,7 @@ from lms_desktop.views.widgets.view_state import TableViewState, ViewStateMixin,
 FIRST_ITEM_COLUMN = 1
 """The index of the first grade column in a course without terms. Each term's total shifts it by one."""
 TOTAL_WIDTH = 104
-CELL_MARGIN = 3
+CELL_MARGIN = 2
 LOADING = "…"
 MAX_UNDO = 200
 _BLANK_STATES = (WorkState.NOT_OPEN, WorkState.NOT_SUBMITTED, WorkState.CLOSED, WorkState.NOTHING_TO_SUBMIT)
@@ -189,11 +189,11 @@ class GradebookModel(RowsModel[GradebookLine]):
         return _("{name} (left)").format(name=name) if line.former else name
 
     def _total_text(self, line: GradebookLine) -> str:
-        return format_total(self.book.scheme, line.percent) if line.total else LOADING
+        return format_result(self.book.scheme, line) if line.total else LOADING
 
     def _term_column(self, number: int, term: SchoolTerm) -> Column[GradebookLine]:
         def text(line: GradebookLine) -> str:
-            return format_total(self.book.scheme, line.terms[number].percent) if line.terms else LOADING
+            return format_result(self.book.scheme, line.terms[number]) if line.terms else LOADING
 
         return Column(
             _("Total") + "\n" + term_name(self.book.terms, term),
@@ -223,6 +223,8 @@ class GradebookModel(RowsModel[GradebookLine]):
 
         detail = _("Extra credit: {points}") if item.rule.extra_credit else _("Out of {points}")
         detail = _("% or grade") if item.is_override else detail.format(points=format_points(item.points))
+        if item.is_term_override:
+            detail = _("See Term grades")
         return Column(
             f"{item.title}\n{detail}",
             lambda line: appearance(line)[0],
@@ -399,6 +401,9 @@ class GradeGrid(QTableView, ViewStateMixin):
         super().__init__()
         named(self, "gradebook.table", _("Gradebook"))
         self.rows = GradebookModel(self)
+        self._term_id: int | None = None
+        self._shows_extras = False
+        self._used_overrides: set[int] = set()  # Item IDs. They stay, so that clearing a cell moves nothing.
         names = NameHeader(self)
         self.titles = TitleHeader(self)
         self.setVerticalHeader(names)
@@ -452,15 +457,51 @@ class GradeGrid(QTableView, ViewStateMixin):
             self.setCurrentIndex(self.rows.index(students.index(student), column))
         state.restore_view(self)
 
+    def show_lines(self, lines: Sequence[GradebookLine]) -> None:
+        """Show reloaded lines, and any column of overrides in which they have a value."""
+        self.rows.update_lines(lines)
+        first = len(self.rows.book.items)
+        used = {
+            item.id
+            for line in lines
+            for item, cell in zip(self.rows.book.columns[first:], line.cells[first:], strict=False)
+            if mark_text(cell.latest) or mark_text(cell.released) or cell.latest.unreadable
+        }
+        if not used <= self._used_overrides:
+            self._used_overrides |= used
+            self._update_hidden_columns()
+
     def show_term(self, term: int | None) -> None:
-        """Hide the totals and columns of everything but the term with this ID. None shows them all."""
+        """Hide the totals and columns of everything but the term with this ID. None shows the whole year."""
+        self._term_id = term
+        self._update_hidden_columns()
+
+    def show_extras(self, is_shown: bool) -> None:
+        """Show or hide Read, Username and, while it is empty, the year's Final override."""
+        self._shows_extras = is_shown
+        self._update_hidden_columns()
+
+    def is_item_shown(self, item: GradeItem) -> bool:
+        """Return whether one of the gradebook's columns is displayed."""
+        return not self.isColumnHidden(self.rows.first_item_column + self.rows.book.columns.index(item))
+
+    def _update_hidden_columns(self) -> None:
         book = self.rows.book
         first = self.rows.first_item_column
-        hidden: set[int] = set()
+        end = first + len(book.columns)
+        hidden = {
+            column
+            for column, item in enumerate(book.columns, first)
+            if item.is_override and item.id not in self._used_overrides
+        }
+        if self._shows_extras:
+            hidden.discard(end - 1)
+        else:
+            hidden.update(range(end, self.rows.columnCount()))
         for number, period in enumerate(book.terms):
-            if period.id == term:
+            if period.id == self._term_id:
                 shown = {FIRST_ITEM_COLUMN + number, *(first + own for own in term_columns(book, period))}
-                hidden = set(range(FIRST_ITEM_COLUMN, first + len(book.columns))) - shown
+                hidden |= set(range(end)) - shown
         if self.currentIndex().column() in hidden:
             self.commit_editor()
             self.selectionModel().clear()

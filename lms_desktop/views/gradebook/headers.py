@@ -11,9 +11,9 @@ from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING
 from lms_desktop.views.widgets.theme import theme
 
-ROW_HEIGHT = 32
-NAME_WIDTH = 176 + LINK_WIDTH
-ITEM_WIDTH = 94
+ROW_HEIGHT = 26
+NAME_WIDTH = 160 + LINK_WIDTH
+ITEM_WIDTH = 88
 MAX_ITEM_WIDTH = 130
 MAX_TITLE_LINES = 4
 TITLE_POINT_SIZE = 9
@@ -42,6 +42,7 @@ class NameHeader(QHeaderView):
     def __init__(self, parent: QWidget) -> None:
         super().__init__(Qt.Orientation.Vertical, parent)
         self.setProperty("role", "names")
+        self.setMinimumSectionSize(ROW_HEIGHT)
         self.setDefaultSectionSize(ROW_HEIGHT)
         self.setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
@@ -98,7 +99,7 @@ class TitleHeader(QHeaderView):
 
     def sizeHint(self) -> QSize:
         line_height = QFontMetrics(self._title_font()).lineSpacing()
-        return QSize(ITEM_WIDTH, (self._title_lines + 1) * line_height + 4 * TITLE_MARGIN)
+        return QSize(ITEM_WIDTH, (self._title_lines + 1) * line_height + 2 * TITLE_MARGIN)
 
     def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
         """Leave the text and the sort arrow to `paintSection`. Qt's arrow would cover the title."""
@@ -115,7 +116,7 @@ class TitleHeader(QHeaderView):
             arrow = "↑" if self.sortIndicatorOrder() == Qt.SortOrder.AscendingOrder else "↓"
             detail = f"{detail} {arrow}".strip()
         bottom = Qt.AlignmentFlag.AlignHCenter | Qt.AlignmentFlag.AlignBottom
-        box = rect.adjusted(0, 0, 0, -2 * TITLE_MARGIN)
+        box = rect.adjusted(0, 0, 0, -TITLE_MARGIN)
         painter.save()
         painter.setFont(self._detail_font())
         painter.setPen(QColor(theme.palette.muted))

@@ -6,7 +6,7 @@ import asyncio
 from collections import defaultdict
 from dataclasses import replace
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, islice, takewhile
 from pathlib import Path
 
 from PySide6.QtCore import QSignalBlocker
@@ -15,18 +15,21 @@ from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import portable_name, summarize_names
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, parse_paste, save_edits
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros
 from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.gradebook.terms import describe_undecided, narrow_to_term
+from lms_desktop.client.gradebook.terms import current_term, describe_undecided, narrow_to_term
 from lms_desktop.client.grading.grade_release import preview_release
-from lms_desktop.client.report_cards.issuing import count_outdated
+from lms_desktop.client.report_cards.issuing import count_outdated, share_issued_grades
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.grade_transfers import OfferRow
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.messages.threads import StaffThreadCreate
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
@@ -58,9 +61,11 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
+from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
+MIN_STATUS_WIDTH = 120  # pixels that a warning beside the status line leaves to it
 _LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
 _EXPORTS = {
     GradebookFormat.XLSX: N_("&Excel workbook ..."),
@@ -98,9 +103,10 @@ class GradebookPage(Page, ViewStateMixin):
         self.table.student_clicked.connect(lambda line: open_student(context, line.student, line.name))
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
         self._status = ElidedLabel("", "small")
+        self._status.setMinimumWidth(MIN_STATUS_WIDTH)
         self._show_status("")
         self._drafts = named(
-            QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
+            QCheckBox(_("&Include drafts")), "gradebook.drafts", _("Include drafts in totals")
         )
         self._drafts.toggled.connect(lambda _checked: self.refresh())
         self._period = PeriodSelector("gradebook.term")
@@ -114,11 +120,15 @@ class GradebookPage(Page, ViewStateMixin):
             on_click=lambda: self._edit_scheme(at_terms=True),
         )
         self._undecided = Banner("", "accent", self._choose_terms)
+        self._has_shared_grades = False
         self._outdated_term: int | None = None
         review = button(
-            _("Review"), "gradebook.outdated", on_click=lambda: self._open_term_grades(self._outdated_term)
+            _("Review"),
+            "gradebook.outdated",
+            kind="link",
+            on_click=lambda: self._open_term_grades(self._outdated_term),
         )
-        self._outdated = Banner("", "warning", review)
+        self._outdated = StatusMessage(action=review)
         self._false_zeros = Banner("", "warning")
         self._conflict = SchemeConflictBanner(self)
         self._review = button(_("Review offers"), "gradebook.offers")
@@ -133,7 +143,11 @@ class GradebookPage(Page, ViewStateMixin):
             stretch=1,
         )
         legend = hbox(
-            pill(_("Draft"), "warning"), pill(_("Needs grading"), "accent"), self._status, stretch=2
+            pill(_("Draft"), "warning"),
+            pill(_("Needs grading"), "accent"),
+            self._status,
+            self._outdated,
+            stretch=2,
         )
         grid = vbox(self.table, self._empty)
         self.set_content(
@@ -144,10 +158,10 @@ class GradebookPage(Page, ViewStateMixin):
                     legend,
                     self._conflict,
                     self._false_zeros,
-                    self._outdated,
                     self._undecided,
                     self._offers,
-                    margins=(0, 8, 0, 6),
+                    gap=4,
+                    margins=(0, 4, 0, 2),
                     stretch=1,
                 )
             )
@@ -188,6 +202,10 @@ class GradebookPage(Page, ViewStateMixin):
         self._former.setObjectName("gradebook.more.former")
         self._former.setCheckable(True)
         self._former.toggled.connect(lambda _checked: self.refresh())
+        self._extras = menu.addAction(_("E&xtra columns"))
+        self._extras.setObjectName("gradebook.more.extras")
+        self._extras.setCheckable(True)
+        self._extras.toggled.connect(self.table.show_extras)
         self._term_grades = button(
             _("Term &grades"),
             "gradebook.term_grades",
@@ -205,15 +223,16 @@ class GradebookPage(Page, ViewStateMixin):
         """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
         self._status.set_full_text(text or _("Type or paste points. EX exempts."))
 
-    def view_state(self) -> tuple[bool, bool]:
-        return self._drafts.isChecked(), self._former.isChecked()
+    def view_state(self) -> tuple[bool, bool, bool]:
+        return self._drafts.isChecked(), self._former.isChecked(), self._extras.isChecked()
 
     def _restore_options(self) -> None:
         if state := pop_view_state(self):
-            has_drafts, has_former = state
-            with QSignalBlocker(self._drafts), QSignalBlocker(self._former):
+            has_drafts, has_former, has_extras = state
+            with QSignalBlocker(self._drafts), QSignalBlocker(self._former), QSignalBlocker(self._extras):
                 self._drafts.setChecked(has_drafts)
                 self._former.setChecked(has_former)
+                self._extras.setChecked(has_extras)
 
     async def load(self) -> None:
         """Show the first screen of grades, and mark every line for loading."""
@@ -230,15 +249,16 @@ class GradebookPage(Page, ViewStateMixin):
         book = loader.book
         course = loader.book.course
         first_screen = []
+        term = None
         if not self.is_loaded:
-            size = self.window().size()
-            columns = max(1, (size.width() - NAME_WIDTH) // ITEM_WIDTH - FIRST_ITEM_COLUMN)
-            first_screen = await loader.load_lines(book.lines[: size.height() // ROW_HEIGHT], columns=columns)
+            term = current_term(book.terms, to_local(now_ms(), self.context.zone).date())
+            first_screen = await self._load_first_screen(loader, term)
         self._loader = loader
         self._stale = {line.student for line in book.lines}
         self.table.show_book(book)
-        self._show_terms(book)
-        self.table.rows.update_lines(first_screen)
+        self._show_terms(book, term)
+        self.table.show_extras(self._extras.isChecked())
+        self.table.show_lines(first_screen)
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
         set_visible(self._release, not course.archived)
@@ -252,8 +272,18 @@ class GradebookPage(Page, ViewStateMixin):
         await self._load_offers()
         await self._conflict.load(book)
 
-    def _show_terms(self, book: Gradebook) -> None:
-        self._period.show_terms(book)
+    async def _load_first_screen(
+        self, loader: GradebookLoader, term: SchoolTerm | None
+    ) -> list[GradebookLine]:
+        book = loader.book
+        size = self.window().size()
+        columns = max(1, (size.width() - NAME_WIDTH) // ITEM_WIDTH - FIRST_ITEM_COLUMN)
+        if term is not None:
+            columns = max(book.term_members[term.id][:columns], default=0) + 1
+        return await loader.load_lines(book.lines[: size.height() // ROW_HEIGHT], columns=columns)
+
+    def _show_terms(self, book: Gradebook, initial: SchoolTerm | None) -> None:
+        self._period.show_terms(book, initial)
         self.table.show_term(self._period.currentData())
         self._undecided.set_message(describe_undecided(book))
         set_visible(self._choose_terms, book.course.is_staff and not book.course.archived)
@@ -315,7 +345,7 @@ class GradebookPage(Page, ViewStateMixin):
             students = {line.student for line in batch}
             self._stale -= students  # first, so that a change during the load marks them again
             try:
-                self.table.rows.update_lines(await loader.load_lines(batch))
+                self.table.show_lines(await loader.load_lines(batch))
             except ClientError:
                 self._stale |= students
                 raise
@@ -331,7 +361,8 @@ class GradebookPage(Page, ViewStateMixin):
     async def _show_outdated(self) -> None:
         if not self._complete.is_set():  # The next load calls this again.
             return
-        counts = await count_outdated(self.session, replace(self.table.rows.book, lines=self.table.rows.rows))
+        book = replace(self.table.rows.book, lines=self.table.rows.rows)
+        counts = await count_outdated(self.session, book)
         self._outdated_term = next((term.id for term in counts), None)
         messages = (
             ngettext(
@@ -342,6 +373,9 @@ class GradebookPage(Page, ViewStateMixin):
             for term, n in counts.items()
         )
         self._outdated.set_message(" ".join(messages), "warning")
+        if not self._has_shared_grades:
+            self._has_shared_grades = True
+            self.context.run_in_background(share_issued_grades(self.session, book))
 
     def _next_batch(self, size: int) -> list[GradebookLine]:
         """Return the next students' rows that need loading, starting at the top of the viewport."""
@@ -439,6 +473,10 @@ class GradebookPage(Page, ViewStateMixin):
         self.table.rows.hold_order()
         book = await self._complete_book()
         column = book.columns.index(self._require_item())
+        reachable = takewhile(
+            self.table.is_item_shown, book.columns[column:]
+        )  # Never fill a hidden override.
+        book = replace(book, columns=(*book.columns[:column], *reachable))
         edits = await asyncio.to_thread(
             parse_paste, book, text, row=self.table.currentIndex().row(), column=column
         )

@@ -55,6 +55,7 @@ from lms_desktop.views.widgets.common import (
     label,
     menu_button,
     named,
+    set_visible,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
@@ -242,7 +243,7 @@ class CategoriesEditor(QWidget):
 class LateDaysEditor(QWidget):
     """Edits which time counts as late. `zone` is the school's."""
 
-    def __init__(self, late: LatePolicy, zone: str) -> None:
+    def __init__(self, late: LatePolicy, zone: str, *, has_years: bool) -> None:
         super().__init__()
         self._zone = zone
         self._granted = _check_box(
@@ -259,6 +260,13 @@ class LateDaysEditor(QWidget):
             "scheme.holidays", _("Holidays"), format_holidays(late.holidays), HOLIDAYS_HEIGHT
         )
         self._holidays.setFixedHeight(HOLIDAYS_HEIGHT)
+        self._school_holidays = _check_box(
+            "scheme.school_holidays",
+            _("The holidays in the school calendar do not count"),
+            late.skips_school_holidays,
+        )
+        set_visible(self._school_holidays, has_years or late.skips_school_holidays)
+        self._school_holidays.clicked.connect(self._require_clock)
         weekdays = QGridLayout()
         for day, box in enumerate(self._weekdays):
             weekdays.addWidget(box, *divmod(day, WEEKDAYS_PER_ROW))
@@ -280,6 +288,7 @@ class LateDaysEditor(QWidget):
                 divider(),
                 label(_("Days of the week that do not count"), "strong"),
                 weekdays,
+                self._school_holidays,
                 form_field(
                     _("&Holidays"),
                     self._holidays,
@@ -296,10 +305,12 @@ class LateDaysEditor(QWidget):
             excuses_granted_time=self._granted.isChecked(),
             skipped_weekdays=tuple(day for day, box in enumerate(self._weekdays) if box.isChecked()),
             holidays=parse_holidays(self._holidays.toPlainText()),
+            skips_school_holidays=self._school_holidays.isChecked(),
         )
 
     def _require_clock(self) -> None:
-        if self._holidays.toPlainText().strip() or any(box.isChecked() for box in self._weekdays):
+        boxes = (*self._weekdays, self._school_holidays)
+        if self._holidays.toPlainText().strip() or any(box.isChecked() for box in boxes):
             self._clock.setChecked(True)
 
 
@@ -352,7 +363,9 @@ class SchemeDialog(Dialog):
         )
         self._late_days = None
         if context.session.supports(LatePolicy(excuses_granted_time=True)):
-            self._late_days = LateDaysEditor(scheme.late, context.session.zone)
+            self._late_days = LateDaysEditor(
+                scheme.late, context.session.zone, has_years=bool(book.course.years)
+            )
             self._add_tab(_("Late days"), self._late_days)
         self._scale_tab = self._tabs.count()
         self._add_tab(

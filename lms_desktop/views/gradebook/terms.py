@@ -36,18 +36,24 @@ class PeriodSelector(DropDown, ViewStateMixin):
         self._entries: list[tuple[str, int]] = []
         self.hide()
 
-    def show_terms(self, book: Gradebook) -> None:
-        """List a gradebook's terms, keeping the selection if it is one of them."""
+    def show_terms(self, book: Gradebook, initial: SchoolTerm | None = None) -> None:
+        """List a gradebook's terms, keeping the selection if it is one of them.
+
+        `initial` is selected instead, unless the user is returning to the page.
+        """
         entries = [(term_name(book.terms, term), term.id) for term in book.terms]
         if entries != self._entries:  # a reload must not disturb the open list
             self._entries = entries
             self.replace_items(entries)
-        if term := pop_view_state(self):
-            self.setCurrentIndex(max(self.findData(term), 0))
+        if state := pop_view_state(self):
+            (term_id,) = state
+            self.setCurrentIndex(max(self.findData(term_id), 0))
+        elif initial is not None:
+            self.setCurrentIndex(self.findData(initial.id))
         set_visible(self, bool(entries))
 
-    def view_state(self) -> object:
-        return self.currentData()
+    def view_state(self) -> tuple[int | None]:
+        return (self.currentData(),)  # A bare None would mean that there is no state.
 
 
 class TermField(DropDown):
@@ -91,6 +97,10 @@ class SchemeTermsEditor(QWidget):
         )
         hint = _("Otherwise it is calculated from all of the course's work, whatever its term.")
         layout = vbox(self._weighted, label(hint, "small", wrap=True))
+        if book.scheme.equal_terms:
+            layout.addWidget(
+                label(_("Leave all weights blank to count the terms equally."), "small", wrap=True)
+            )
         self._weights: dict[int, QLineEdit] = {}
         for term in book.terms:
             field = self._weights[term.id] = _weight_field(book, term)
@@ -98,7 +108,8 @@ class SchemeTermsEditor(QWidget):
             name = ElidedLabel(term_name(book.terms, term))
             layout.addLayout(hbox(name, label(dates, "small"), field, label("%"), gap=12, stretch=0))
         self._weighted.toggled.connect(self._enable_weights)
-        self._weighted.clicked.connect(self._suggest_weights)
+        if not book.scheme.equal_terms:
+            self._weighted.clicked.connect(self._suggest_weights)
         self._enable_weights(self._weighted.isChecked())
         layout.addWidget(divider())
         self._items: dict[int, TermField] = {}
@@ -122,6 +133,8 @@ class SchemeTermsEditor(QWidget):
             return replace(scheme, weighted_by_term=False)
         texts = {term: field.text().strip() for term, field in self._weights.items()}
         weights = [TermWeight(term, parse_percent(text)) for term, text in texts.items() if text]
+        if scheme.equal_terms and not weights:
+            return replace(scheme, weighted_by_term=True, term_weights=())
         if texts and not any(entry.weight for entry in weights):
             raise InvalidInputError(_("Give at least one term a weight above 0."))
         others = [entry for entry in scheme.term_weights if entry.term not in self._weights]
@@ -138,7 +151,7 @@ class SchemeTermsEditor(QWidget):
 
 
 def _weight_field(book: Gradebook, term: SchoolTerm) -> QLineEdit:
-    weight = book.scheme.term_weight(term.id)
+    weight = None if book.scheme.has_equal_terms else book.scheme.term_weight(term.id)
     accessible_name = _("Weight of {term}").format(term=term_name(book.terms, term))
     field = line_edit(
         f"scheme.term_weight.{term.id}", accessible_name, "" if weight is None else format_points(weight), 8

@@ -114,8 +114,7 @@ class GradingForm(QWidget):
         self._keep_theirs_button = button(
             "", "grading.keep_theirs", on_click=lambda: self.conflict_resolved.emit(False)
         )
-        self._conflict_banner.layout().addWidget(self._keep_mine_button)
-        self._conflict_banner.layout().addWidget(self._keep_theirs_button)
+        self._conflict_banner.add_below(FlowLayout(self._keep_mine_button, self._keep_theirs_button))
         self._save_status = label("", "small", wrap=True)
         self.regrade_button = button(
             _("&Update grade ..."), "grading.correct", kind="primary", on_click=self.regrade_requested.emit

@@ -51,6 +51,7 @@ from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.grading_menu import GradingMenu
 from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
 from lms_desktop.views.grading.held_work import HeldWorkBanner
+from lms_desktop.views.grading.partner_notices import PartnerNotices
 from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
@@ -67,6 +68,7 @@ from lms_desktop.views.viewer.file_pages import FileChooser, default_file
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import (
     Banner,
+    FillScrollArea,
     button,
     hbox,
     label,
@@ -80,6 +82,12 @@ from lms_desktop.views.widgets.common import (
 
 def _default_version(row: GradingRow) -> SubmissionRow | None:
     return row.counted_version or row.current_version
+
+
+def _explain_no_version(row: GradingRow | None) -> str:
+    if row is not None and row.is_shared:
+        return _("Submitted by a partner.")
+    return _("No accepted submission") if row is not None and row.held is not None else _("No submission")
 
 
 def _summary_template(grading_list: GradingList) -> str:
@@ -160,8 +168,8 @@ class GradingPage(Page):
         viewer = self._build_viewer()
         self.list.row_activated.connect(lambda _row: self._focus_score())
         self._connect_form()
-        panes = (self.list, viewer, self.form)
-        for pane, min_width in zip(panes, (130, 400, 250), strict=True):
+        panes = (self.list, viewer, FillScrollArea(self.form))  # In a low window, only the form scrolls.
+        for pane, min_width in zip(panes, (130, 400, 290), strict=True):
             pane.setMinimumWidth(min_width)
         name = _("Students, submission and grade")
         splitter = make_splitter("grading.split", name, *panes, sizes=[180, 822, 320], gap=10)
@@ -205,9 +213,9 @@ class GradingPage(Page):
         self.annotator = AnnotationEditor(self, self.annotated, self._assignment)
         self.file.add_tool(self.annotator)
         exports = self.annotated.export_entries(files)
-        self.file.add_tool(
+        self.file.add_overflow_menu(
             files.menu(
-                "grading.file", lambda: self.file.export_name, self.file.data, _("File actions"), exports
+                "grading.file", lambda: self.file.export_name, self.file.data, _("More tools"), exports
             )
         )
         self.quiz: QuizAnswersPane | ScriptAnswersPane | None = None
@@ -219,8 +227,15 @@ class GradingPage(Page):
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
         self._held = HeldWorkBanner(self, self._show_version)
+        self._partners = PartnerNotices(self)
         self._duplicates_banner = DuplicateFilesBanner(self.context)
-        for notice in (self._duplicates_banner, self._held, self.annotator.strays, self._script_notices):
+        for notice in (
+            self._duplicates_banner,
+            self._held,
+            self._partners,
+            self.annotator.strays,
+            self._script_notices,
+        ):
             self.form.details.body.insertWidget(0, notice)
             notice.lower()  # `tab_order` follows the order of children
         self._viewer = vbox(self._files_pane)
@@ -417,6 +432,7 @@ class GradingPage(Page):
 
     def _show_notices(self, student: GradingRow) -> None:
         self._held.show_student(student)
+        self._partners.show_student(student, self._grading_list.rows if self._grading_list else ())
         hides_names = self._grading_list is not None and bool(self._grading_list.hidden_names)
         self._script_notices.show_student(student, hides_names=hides_names)
 
@@ -542,8 +558,7 @@ class GradingPage(Page):
             await self.posts.show_student(self._grading_list, self._row.student)
             return
         if version is None:
-            is_held = self._row is not None and self._row.held is not None
-            self._show_no_file(_("No accepted submission") if is_held else _("No submission"))
+            self._show_no_file(_explain_no_version(self._row))
             return
         if self._cache.peek(version) is None:  # Never show a submission under another student's name.
             self._show_no_file(_("Loading ..."))

@@ -52,7 +52,7 @@ class _ItemButton(RowButton):
         row = hbox(
             key, label(text, wrap=True), tick, label(points, "strong"), margins=(10, 4, 8, 4), stretch=1
         )
-        super().__init__(object_name, f"{text} {points}".strip(), row)
+        super().__init__(object_name, f"{text} {points}".strip(), row, kind="tile")
         self.setCheckable(True)
         self.key = key
         tick.hide()
@@ -97,7 +97,7 @@ class _CriterionSection(QWidget):
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
         self.setLayout(
-            vbox(self.heading, self._notice, *self._buttons.values(), self._points, self._comment, gap=0)
+            vbox(self.heading, self._notice, *self._buttons.values(), self._points, self._comment, gap=2)
         )
 
     def set_current(self, is_current: bool) -> None:
@@ -180,7 +180,7 @@ class RubricPanel(QWidget):
         text = _("Grade one criterion at a time")
         self._single = named(QCheckBox(text), "grading.one_criterion", text)
         self._single.toggled.connect(self._on_scope_toggled)
-        self.setLayout(vbox(self._criteria, self._single, gap=0))
+        self.setLayout(vbox(self._single, self._criteria, gap=0))
         self.hide()
 
     @property
@@ -200,7 +200,6 @@ class RubricPanel(QWidget):
             section.heading.clicked.connect(lambda _checked=False, index=index: self._choose(index))
             section.selected.connect(partial(self._on_selected, index))
             self._criteria.addWidget(section)
-        self._single.raise_()  # `tab_order` follows the order of children
         self._single.setVisible(len(criteria) > 1)
         self.setVisible(rubric is not None)
         self.show_scores(self._assessment.scores)

@@ -56,9 +56,10 @@ def describe_work(student: GradingRow, zone: str) -> str:
         return _describe_first_post(student, zone)
     if student.kind.has_scripts and not student.exempt:
         return _describe_script(student)
-    is_extended = student.reason is DeadlineSource.EXTENSION
     if version is None and status.state is WorkState.EXEMPT:
         return _("Exempt: not included in totals.")
+    if student.is_shared:
+        return _("Submitted late by a partner.") if student.is_late else _("Submitted by a partner.")
     if version is None and status.held:
         return (
             _("Work was rejected") if status.held is WorkState.REJECTED else _("Work arrived after closing")
@@ -68,6 +69,7 @@ def describe_work(student: GradingRow, zone: str) -> str:
     if version is None and not student.expects_work:
         return outcome_message(Outcome.NOTHING_TO_SUBMIT)
     if version is None:
+        is_extended = student.reason is DeadlineSource.EXTENSION
         return _("Not submitted. Extension granted.") if is_extended else _("Not submitted.")
     return _describe_submitted(student, version, zone)
 

@@ -82,8 +82,8 @@ class VersionPicker(QWidget):
         if shown is not None:
             self._list.setCurrentIndex(row.versions.index(shown))
         self._list.setVisible(len(titles) > 1)
-        if row.kind.has_posts:
-            self._show_post_choices(row)
+        if row.kind.has_posts or row.is_shared:
+            self._show_versionless_choices(row)
         else:
             self._show_choices(row, shown)
         self.setVisible(len(titles) > 1 or bool(self._notice.text()))
@@ -99,21 +99,23 @@ class VersionPicker(QWidget):
             parts.append(version.late_text)
         return " · ".join(parts)
 
-    def _show_post_choices(self, row: GradingRow) -> None:
-        """Ask what becomes of a grade that was given before the student's first post."""
-        is_undecided = not row.exempt and row.first_post not in (
+    def _show_versionless_choices(self, row: GradingRow) -> None:
+        """Ask what becomes of a grade that was given before the student's first post or a partner's work."""
+        is_undecided = not row.exempt and row.current_submission not in (
             None,
             row.submission,
             row.declined_submission,
         )
         notice = _("This grade was given before the student posted.") if is_undecided else ""
+        if is_undecided and row.is_shared:
+            notice = _("This grade is not for the partner's current submission.")
         if self._is_stale_zero:
             notice = _(_STALE_ZERO)
-        self._offered = row.first_post
+        self._offered = row.current_submission
         self._kept = row.submission
         self._notice.set_message(notice, "warning")
         relabel(self._keep, _("&Keep the zero") if self._is_stale_zero else _("&Keep the grade"))
-        relabel(self._count, _("Count the posts"))
+        relabel(self._count, _("Count the submission") if row.is_shared else _("Count the posts"))
         self._keep.setVisible(bool(notice))
         self._count.setVisible(is_undecided)
 
@@ -137,7 +139,7 @@ class VersionPicker(QWidget):
             notice = _(_STALE_ZERO)
             keep = "" if self._is_quiz else _("&Keep the zero")
         elif offered is not None:
-            notice = _describe_choice(counted, offered)
+            notice = _describe_choice(row, offered)
             if is_undecided and self._can_decline and counted is not None:
                 keep = _("&Keep version {number}").format(number=counted.number)
             elif is_undecided and self._can_decline:
@@ -151,7 +153,11 @@ class VersionPicker(QWidget):
         self._count.setVisible(offered is not None)
 
 
-def _describe_choice(counted: SubmissionRow | None, other: SubmissionRow) -> str:
+def _describe_choice(row: GradingRow, other: SubmissionRow) -> str:
+    counted = row.counted_version
+    if counted is None and row.submission is not None:
+        text = _("The grade is for a partner's submission. Version {other} does not count.")
+        return text.format(other=other.number)
     if counted is None:
         return _("The grade is for no submission. Version {other} does not count.").format(other=other.number)
     text = _("The grade is for version {counted}. Version {other} does not count.")

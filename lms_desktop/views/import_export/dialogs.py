@@ -106,7 +106,7 @@ class CourseImportDialog(_CourseFileDialog):
         self._due.setDisplayFormat(_("ddd d MMM yyyy"))
         overdue = Banner(_("This date has passed, so published work will be overdue."), "warning")
         overdue.hide()
-        self._due.dateChanged.connect(lambda _date: overdue.setVisible(self._due.is_past()))
+        self._due.dateTimeChanged.connect(lambda _date: overdue.setVisible(self._due.is_past()))
         self._due_field = form_field(_("First &due date"), self._due, _("All other dates move with it."))
         self._as_drafts = named(
             QCheckBox(_("Import &everything as drafts")),
@@ -241,6 +241,7 @@ class CourseImportDialog(_CourseFileDialog):
         )
 
     async def _write(self, job: CourseImport) -> None:
+        self._due.check()
         days = self._first_due.daysTo(self._due.date()) if self._first_due else 0
         self._options.setEnabled(False)
         self.status.setText(_("If the import stops, import the same file again to continue."))

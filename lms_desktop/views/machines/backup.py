@@ -13,6 +13,7 @@ from lms_desktop.client.machines import backup as api
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
 from lms_desktop.views.machines.kit_registration import open_kit_dialog
+from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -63,7 +64,10 @@ class BackupPage(Page):
         self._state: BackupState | None = None
         self._warning = Banner("", "warning")
         self._unsaved = Banner("", "accent")
-        self._failure = Banner("", "danger")
+        self._new_drive = button(
+            _("Use this drive"), "backup.new_drive", on_click=lambda: self._start(accept_new_drive=True)
+        )
+        self._failure = Banner("", "danger", self._new_drive)
         self._incomplete = Banner("", "warning")
         self._last = label("", wrap=True)
         self._contents = label("", "muted", wrap=True)
@@ -80,9 +84,12 @@ class BackupPage(Page):
             "backup.elsewhere",
             _("Another computer handles backups"),
         )
-        self._save = button(_("&Save"), "backup.save", kind="primary", on_click=self._on_save)
+        self._save = button(_("&Save"), "backup.save", on_click=self._on_save)
         self._start_button = button(
-            _("&Back up now"), "backup.now", icon_name="download", on_click=self._on_start
+            _("&Back up now"),
+            "backup.now",
+            icon_name="download",
+            on_click=lambda: self._start(accept_new_drive=False),
         )
         self._cancel = button(_("S&top"), "backup.cancel", icon_name="stop", on_click=self._on_cancel)
         self._bar = named(QProgressBar(), "backup.progress", _("Progress"))
@@ -162,7 +169,7 @@ class BackupPage(Page):
             identity=lambda item: item.name,
         )
         self.table.row_selected.connect(self._on_selected)
-        self._empty_label = label(_("No backups yet."), "muted")
+        self._empty_label = label(_("No nightly backups yet."), "muted")
         self._empty_label.hide()
         kit = button(
             _("&Recovery kit ..."),
@@ -170,21 +177,23 @@ class BackupPage(Page):
             icon_name="key",
             on_click=lambda: self.tasks.start(open_kit_dialog(self, context), key="kit"),
         )
+        stick = button(
+            _("Back up to a &USB stick ..."),
+            "backup.stick",
+            kind="primary",
+            on_click=lambda: StickBackupDialog(self, context).open(),
+        )
         content = ScrollPage(
-            hbox(
-                vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
-                kit,
-                self._start_button,
-                stretch=0,
-            ),
+            vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
+            hbox(stick, kit, None),
             Card(
-                label(_("Backup settings"), "section"),
+                label(_("Nightly backups"), "section"),
                 hbox(
                     form_field(
                         _("&Folder or share"),
                         self.folder,
                         _(
-                            "Use a removable drive or a network share outside this lab. Backups are "
+                            "Use a network share or a drive that stays connected. Backups are "
                             "encrypted and can only be opened with the school's recovery key."
                         ),
                     ),
@@ -198,7 +207,7 @@ class BackupPage(Page):
                     gap=24,
                 ),
                 self.elsewhere,
-                hbox(None, self._save),
+                hbox(None, self._start_button, self._save),
                 gap=12,
             ),
             hbox(label(_("Available backups"), "section"), None, self._verify_button),
@@ -247,7 +256,8 @@ class BackupPage(Page):
             else:
                 self._draft.clear()
                 self._unsaved.set_message("")
-        self._warning.set_message(api.format_backup_warning(state), "warning")
+        self._warning.set_message("" if state.failed_ms else api.format_backup_warning(state), "warning")
+        self._new_drive.setVisible(state.is_drive_unknown and state.running is None)
         self._failure.set_message(
             _("Backup failed ({when}). {message}").format(
                 when=format_datetime(state.failed_ms, self.context.zone, now_ms()), message=state.error
@@ -290,19 +300,10 @@ class BackupPage(Page):
                 when=format_datetime(latest.contents.last_entry_ms, self.context.zone, now_ms()),
             )
         )
-        missing = latest.contents.missing
-        self._incomplete.set_message(
-            ngettext(
-                "{n} file was not on this computer, and is not in the backup.",
-                "{n} files were not on this computer, and are not in the backup.",
-                missing,
-            ).format(n=missing)
-            + " "
-            + _("Run backups on a storage computer, which has all submitted files.")
-            if missing
-            else "",
-            "warning",
-        )
+        warnings = [api.format_missing_files(latest.contents)]
+        if latest.is_on_own_disk:
+            warnings.append(_("The backups are on this computer's own disk, and would be lost with it."))
+        self._incomplete.set_message(" ".join(filter(None, warnings)), "warning")
 
     def _show_running(self, running: BackupProgress | None) -> None:
         self._progress.setVisible(running is not None)
@@ -360,8 +361,8 @@ class BackupPage(Page):
                 elsewhere=elsewhere,
             )
             if folder:
-                hint = _("Use “Back up now” to test the folder.")
-                self.messages.success(_("Saved. Backups will run every night."), hint=hint)
+                self.messages.success(_("Saved. Backups will run every night."))
+                await self._start_first_backup()
             elif elsewhere:
                 self.messages.success(_("Saved. Another computer handles backups."))
             else:
@@ -370,9 +371,15 @@ class BackupPage(Page):
 
         self.tasks.start(work(), key="save", busy=self._save)
 
-    def _on_start(self) -> None:
-        async def work() -> None:
+    async def _start_first_backup(self) -> None:
+        """Back up to a new folder while its drive is connected, so that later backups recognise the drive."""
+        state = await api.get_backup_state(self.session)
+        if state.completed is None and state.running is None:
             await api.start_backup(self.session)
+
+    def _start(self, *, accept_new_drive: bool) -> None:
+        async def work() -> None:
+            await api.start_backup(self.session, accept_new_drive=accept_new_drive)
             await self.load()
 
         self.tasks.start(work(), key="now", busy=self._start_button)

@@ -30,9 +30,7 @@ class ProvisioningDialog(Dialog):
     """Creates a provisioning file, with which other machines join the school."""
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
-        super().__init__(
-            parent, "provisioning", _("Create provisioning file"), _("&Save as ..."), context.messages
-        )
+        super().__init__(parent, "provisioning", _("Add a computer"), _("&Save as ..."), context.messages)
         self._session = context.session
         self.label = named(QLineEdit(), "provisioning.label", _("Label"))
         self.label.setMaxLength(limits.MAX_NAME_LENGTH)
@@ -51,8 +49,8 @@ class ProvisioningDialog(Dialog):
         self.add(
             label(
                 _(
-                    "The file contains the school's ID, some computer addresses and a token for joining. "
-                    "It contains no personal data."
+                    "Save this provisioning file to a USB stick. On each new computer, start LMS Desktop, "
+                    "choose Join a school and open the file. It contains no personal data."
                 ),
                 "muted",
                 wrap=True,
@@ -251,6 +249,7 @@ class LabShutdownDialog(Dialog):
         )
         self.stay_on = label(advice.format(names=", ".join(check.stay_on)), wrap=True)
         self.add(self.stay_on)
+        self.stay_on.setVisible(bool(check.stay_on))
         for warning in filter(None, map(overview.gateway_warning, overview.members)):
             self.add(Banner(warning, "warning"))
 

@@ -159,7 +159,7 @@ class MachinesPage(Page):
             ("stop", "power", _("S&top background service ..."), self._confirm_stop),
         )
         provision = button(
-            _("Create &provisioning file ..."),
+            _("Add a com&puter ..."),
             "machines.provision",
             kind="primary",
             icon_name="plus",
@@ -232,13 +232,14 @@ class MachinesPage(Page):
                 Column(
                     "", lambda item: presence_badge(item)[0], 80, tone=lambda item: presence_badge(item)[1]
                 ),
-                Column(_("Role"), format_role, 140),
+                Column(_("Role"), format_role, 140, minor=True),
                 Column(
                     _("Tutor"),
                     lambda item: tutor_badge(item, self._tutor_on(item))[0],
                     97,
                     tone=lambda item: tutor_badge(item, self._tutor_on(item))[1],
                     tip=self._tutor_tip,
+                    minor=True,
                 ),
                 Column(
                     _("Records"),
@@ -271,6 +272,7 @@ class MachinesPage(Page):
                     ),
                     90,
                     muted=True,
+                    minor=True,
                 ),
                 Column(
                     pgettext("software", "Version"),
@@ -278,9 +280,14 @@ class MachinesPage(Page):
                     80,
                     tone=self._version_tone,
                     tip=lambda item: _("Update needed") if self._version_tone(item) else "",
+                    minor=True,
                 ),
                 Column(
-                    _("Address"), lambda item: item.host, 110, tip=lambda item: f"{item.host}:{item.port}"
+                    _("Address"),
+                    lambda item: item.host,
+                    110,
+                    tip=lambda item: f"{item.host}:{item.port}",
+                    minor=True,
                 ),
                 *([menu_column()] if self._is_administrator else []),
             ],
@@ -304,6 +311,7 @@ class MachinesPage(Page):
                     180,
                     muted=True,
                     tip=lambda item: item.key.hex(),
+                    minor=True,
                 ),
                 Column(
                     _("Attempts"), lambda item: str(item.count), 70, right=True, key=lambda item: item.count
@@ -619,12 +627,16 @@ class TutorHostsPanel(QWidget):
             [
                 Column(_("Computer"), lambda item: item.machine, strong=True),
                 Column(_("Model"), format_model, 180),
-                Column(_("Device"), format_device, 220),
+                Column(_("Device"), format_device, 220, minor=True),
                 Column(_("In progress"), lambda item: format_integer(item.active), 90, right=True),
                 Column(_("Queued"), lambda item: format_integer(item.queued), 90, right=True),
-                Column(_("Speed"), format_speed, 110, muted=True),
+                Column(_("Speed"), format_speed, 110, muted=True, minor=True),
                 Column(
-                    _("Memory"), lambda item: format_size(item.memory) if item.memory else "", 90, muted=True
+                    _("Memory"),
+                    lambda item: format_size(item.memory) if item.memory else "",
+                    90,
+                    muted=True,
+                    minor=True,
                 ),
             ],
             identity=lambda item: item.number or 0,

@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 INITIAL_WIDTHS = (420, 590)  # list, thread
 MIN_WIDTHS = (290, 420)
+MIN_THREAD_HEIGHT = 200  # In a short window, the page scrolls rather than hide the question.
 SENT = "sent"
 FILTERS: tuple[tuple[str, ThreadState | str | None], ...] = (
     (N_("Unanswered"), ThreadState.UNANSWERED),
@@ -87,6 +88,7 @@ class StaffMessagesPage(ThreadPage, ViewStateMixin):
                     _("Message"),
                     lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
                     tip=lambda summary: format_topic(summary),
+                    minor=True,
                 ),
                 Column(
                     "",
@@ -114,6 +116,7 @@ class StaffMessagesPage(ThreadPage, ViewStateMixin):
             new.hide()
         head = hbox(vbox(label(_("Messages"), "display"), self._count_label, gap=2), None, self.save, new)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
+        self.thread_view.setMinimumHeight(MIN_THREAD_HEIGHT)
         self.set_content(content)
         self.show_placeholder()
         for key, action in {

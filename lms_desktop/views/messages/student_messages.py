@@ -13,7 +13,7 @@ from lms_desktop.views.messages.thread_view import ThreadPage, format_title, for
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
 from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, named, vbox, wrap_layout
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tables import ROW_HEIGHT, Column, Table
 
 INITIAL_WIDTHS = (480, 530)  # list, thread
 MIN_WIDTHS = (260, 400)
@@ -42,12 +42,8 @@ class StudentMessagesPage(ThreadPage):
             [
                 Column(
                     _("Message"),
-                    lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
-                    strong=True,
-                    tip=lambda summary: (
-                        f"{format_topic(summary)}  ·  "
-                        f"{format_time_ago(summary.last_timestamp, zone, now_ms())}"
-                    ),
+                    lambda summary: _describe_thread(summary, zone),
+                    tip=format_topic,
                 ),
                 Column(
                     "",
@@ -58,6 +54,7 @@ class StudentMessagesPage(ThreadPage):
             ],
             identity=lambda summary: summary.question,
         )
+        self.threads.verticalHeader().setDefaultSectionSize(ROW_HEIGHT + self.fontMetrics().lineSpacing())
         self.answers: Table[PublishedAnswer] = Table(
             "questions.class",
             _("Class answers"),
@@ -74,6 +71,7 @@ class StudentMessagesPage(ThreadPage):
                     lambda answer: format_time_ago(answer.timestamp, zone, now_ms()),
                     132,
                     muted=True,
+                    minor=True,
                 ),
             ],
             identity=lambda answer: answer.answer,
@@ -130,10 +128,8 @@ class StudentMessagesPage(ThreadPage):
             empty.setVisible(not rows)
         unread = sum(summary.unread for summary in summaries)
         new = sum(answer.new for answer in answers)
-        self.tabs.setTabText(
-            0, _("My messages ({unread} new)").format(unread=unread) if unread else _("My messages")
-        )
-        self.tabs.setTabText(1, _("Class answers ({new} new)").format(new=new) if new else _("Class answers"))
+        for index, (title, count) in enumerate(((_("My messages"), unread), (_("Class answers"), new))):
+            self.tabs.setTabText(index, f"{title} ({count})" if count else title)
         if self._requested is not None:
             requested = self._requested
             self._requested = None
@@ -179,3 +175,10 @@ class StudentMessagesPage(ThreadPage):
         if summary.is_from_staff:
             return f"{format_title(summary, staff=False)}.pdf"
         return _("Question about {about}.pdf").format(about=format_topic(summary))
+
+
+def _describe_thread(summary: ThreadSummary, zone: str) -> str:
+    """Return the start of a thread and, on a second line, its sender and the time of its last message."""
+    text = " ".join(replace_tex(summary.text or summary.error).split())
+    sender = summary.sender_name or _("You")
+    return f"{text}\n{sender}  ·  {format_time_ago(summary.last_timestamp, zone, now_ms())}"

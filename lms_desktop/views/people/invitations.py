@@ -214,9 +214,9 @@ class InvitationsDialog(Dialog):
             per_page=self.per_page.currentData(),
         )
         self._unsaved -= {invitation.username for invitation in selected}
-        self._warning.set_message(
-            _("Saved to {written}. Print and distribute the invitations, then delete the file.").format(
-                written=written
-            ),
-            "success",
-        )
+        text = _("Saved to {written}. Print and distribute the invitations, then delete the file.")
+        if self._unsaved:
+            self._warning.set_message(text.format(written=written), "success")
+        else:
+            self.messages.success(text.format(written=written))
+            self.accept()

@@ -11,8 +11,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.audit.retention import load_overdue_leavers, load_retention_reminder
-from lms_desktop.client.cohorts.cohorts import titles_by_member
-from lms_desktop.client.cohorts.year_end import end_year, is_awaiting_roster
+from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts, titles_by_member
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people as api
 from lms_desktop.client.people.access import needs_invitation, resets_revoke
@@ -23,7 +22,6 @@ from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.i18n import _, ngettext, pgettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.text.folding import matches_query
@@ -34,8 +32,8 @@ from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.invitations import show_invitations
 from lms_desktop.views.people.pending_access import PendingAccessBanner
 from lms_desktop.views.people.resets import ResetPassphrasesDialog, ToggleActiveDialog
-from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file
-from lms_desktop.views.people.year_end import YearEndDialog
+from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file, roster_example
+from lms_desktop.views.rollover.page import open_next_year
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.reauthentication import reauthenticate
@@ -43,6 +41,7 @@ from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import Banner, MenuEntry, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -111,8 +110,8 @@ class PeoplePage(Page):
                 ),
                 Column(_("Username"), lambda person: person.username, 180, muted=True),
                 Column(_("Role"), lambda person: _(api.ROLE_LABELS[person.role]), 130),
-                Column(_("Classes"), self._format_classes, 120, tip=self._format_classes),
-                Column(_("Courses"), lambda person: ", ".join(person.courses), muted=True),
+                Column(_("Classes"), self._format_classes, 120, tip=self._format_classes, minor=True),
+                Column(_("Courses"), lambda person: ", ".join(person.courses), muted=True, minor=True),
                 Column(
                     _("Account"),
                     lambda person: get_account_badge(person)[0],
@@ -125,16 +124,16 @@ class PeoplePage(Page):
         )
         RowMenu(self.table, "people", self._list_actions)
         content = QWidget()
-        self._year_end = self._build_year_end_banner()
         review = button(
             _("Review and erase ..."),
             "people.erase_leavers",
             on_click=lambda: self.tasks.start(self._review_leavers(), key="erase"),
         )
         self._retention = Banner("", "warning", review)
-        self._awaits_roster = False
-        end = button(
-            _("End school &year ..."), "people.year_end", on_click=lambda: YearEndDialog(self, context).open()
+        next_year = button(
+            _("Start next &year"),
+            "people.next_year",
+            on_click=lambda: self.tasks.start(open_next_year(self, context)),
         )
         reset = button(
             _("Reset &passphrases ..."),
@@ -143,42 +142,31 @@ class PeoplePage(Page):
             on_click=lambda: self._reset(self._accounts),
         )
         self._pending = PendingAccessBanner(self.session, self.tasks)
+        self._import.setToolTip(roster_example())
+        self._roster_hint = label(roster_example(), "small", wrap=True)
         summary = hbox(self._count_label, self._invitations, None)
-        header = hbox(label(_("People"), "display"), None, end, classes, self._import, self._add)
+        header = hbox(
+            label(_("People"), "display"), FlowLayout(next_year, classes, self._import, self._add), stretch=1
+        )
         content.setLayout(
             vbox(
-                vbox(header, summary, gap=2),
-                self._year_end,
+                vbox(header, summary, self._roster_hint, gap=2),
                 self._retention,
                 hbox(self.search, None, reset),
                 self.table,
                 self._pending,
                 gap=12,
                 margins=(24, 24, 24, 20),
-                stretch=4,
+                stretch=3,
             )
         )
         self.set_content(content)
 
-    def _build_year_end_banner(self) -> Banner:
-        def skip() -> None:
-            self.tasks.start(end_year(self.session, awaits_roster=False))
-
-        banner = Banner(
-            "",
-            "warning",
-            button(_("Choose roster ..."), "people.new_roster", on_click=self._choose_roster_file),
-        )
-        banner.layout().addWidget(button(_("Finish without importing"), "people.skip_roster", on_click=skip))
-        return banner
-
     async def load(self) -> None:
         self._pending.refresh()
-        self._awaits_roster = await is_awaiting_roster(self.session)
-        reminder = _("Import the new roster to finish the year end.")
-        self._year_end.set_message(reminder if self._awaits_roster else "", "warning")
         self._retention.set_message(await load_retention_reminder(self.session), "warning")
-        self._classes = titles_by_member(await self.session.query(list_cohorts))
+        self._classes = titles_by_member(await load_labelled_cohorts(self.session))
+        self._roster_hint.setVisible(not self._classes)
         self._taught = await list_taught_students(self.session)
         self.show_people(await api.list_accounts(self.session))
 
@@ -232,7 +220,7 @@ class PeoplePage(Page):
             entries.append(("reset", "key", _("Reset &passphrase ..."), lambda: self._reset([person])))
         if person.role is Role.STUDENT:
             entries.append(("devices", "machine", _("De&vices"), lambda: self._show_devices(person)))
-        elif person.courses:
+        elif person.courses or person.has_past_courses:
             entries.append(
                 ("hand_over", "book", _("Hand &over courses ..."), lambda: self._hand_over(person))
             )
@@ -254,9 +242,7 @@ class PeoplePage(Page):
 
     async def _preview(self, path: Path) -> None:
         tables = await open_roster(path, self.session.school_locale.script)
-        self._import_dialog = ImportRosterDialog(
-            self, self.context, path.name, tables, new_year=self._awaits_roster
-        )
+        self._import_dialog = ImportRosterDialog(self, self.context, path.name, tables)
         self._import_dialog.finished.connect(lambda _result: self.refresh())
         self._import_dialog.open()
 

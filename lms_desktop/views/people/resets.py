@@ -8,14 +8,18 @@ from collections.abc import Collection, Sequence
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.formatting import format_full_date
 from lms_desktop.client.people import access
 from lms_desktop.client.people import people as api
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import AuditRow
-from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
+from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.people.people import AccountRow
+from lms_desktop.school.years import with_year
 from lms_desktop.views.people.invitations import show_invitation_result
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
@@ -134,19 +138,25 @@ class ResetPassphrasesDialog(Dialog):
 
     async def _list_groups(self) -> list[tuple[str, list[AccountRow]]]:
         """Return the title and members of each group that can be selected at once. Everyone is last."""
+        session = self._context.session
         active = [row for row in self._people if row.active]
         students = [row for row in active if row.role is Role.STUDENT]
         groups = [
             (_("All students"), students),
             (_("People whose invitation was cancelled"), list(filter(access.needs_invitation, active))),
         ]
-        for cohort in await self._context.session.query(list_cohorts):
+        for cohort in await load_labelled_cohorts(session):
             members = set(cohort.members)
             title = _("Class: {title}").format(title=cohort.title)
             groups.append((title, [row for row in students if row.person in members]))
-        for course in sorted({title for row in students for title in row.courses}, key=str.casefold):
-            title = _("Course: {title}").format(title=course)
-            groups.append((title, [row for row in students if course in row.courses]))
+        # A course has the same title every year, but other students.
+        courses = [row for row in await list_courses(session) if row.students and not row.is_class_page]
+        names_years = len({course.year_name for course in courses}) > 1
+        for course in courses:
+            members = {member.person for member in await session.query(list_members, course.course)}
+            name = with_year(course.content.title, course.year_name if names_years else "")
+            title = _("Course: {title}").format(title=name)
+            groups.append((title, [row for row in students if row.person in members]))
         groups.append((_("Everyone"), active))
         return [(title, people) for title, people in groups if people]
 
@@ -213,6 +223,10 @@ class ToggleActiveDialog(Dialog):
         else:
             title = _("Reactivate {name}'s account?")
             text = _("They will be able to sign in again.")
+        if person.role is Role.STUDENT and context.session.supports(MembershipCorrect):
+            leaves = _("They leave their courses today. Their report card can still be signed.")
+            returns = _("They return to their current courses from today.")
+            text = f"{text} {leaves if person.active else returns}"
         super().__init__(
             parent,
             "people.deactivate_ask",

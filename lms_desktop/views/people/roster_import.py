@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QVBoxLayout, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.courses.years import load_current_year, load_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
@@ -27,7 +27,7 @@ from lms_desktop.client.people.roster.comparison import (
     UncertainMatch,
     describe_change,
 )
-from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.files import RosterTable, recall_headings
 from lms_desktop.client.people.roster.matching import UsernameSource
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
@@ -40,13 +40,20 @@ from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
-from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, form_field, line_edit
+from lms_desktop.views.widgets.dialogs import (
+    Dialog,
+    check_box,
+    choose_file,
+    choose_save_path,
+    form_field,
+    line_edit,
+)
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.year_chooser import YearChooser
 
 FIELD_LABELS = {
     RosterField.NAME: N_("Full name"),
@@ -65,9 +72,27 @@ USERNAME_NOTES = {
     UsernameSource.SERIAL_NUMBER: N_("New number as username"),
 }
 UNCERTAIN_TAB = 2
-COURSES_TAB = 3
-FIELDS_PER_ROW = 6
+FIELDS_PER_ROW = 5
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
+
+
+def roster_example() -> str:
+    """Return a description of the simplest roster, with an example."""
+    return _(
+        "A roster is a spreadsheet with one person in each row, such as “Amina Yusuf, 6A” under the headings "
+        "“Name, Class”. Only the name is required."
+    )
+
+
+def _field_grid(fields: Sequence[QWidget]) -> QGridLayout:
+    grid = QGridLayout()
+    grid.setSpacing(10)
+    for number, widget in enumerate(fields):
+        widget.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        grid.addWidget(form_field(widget.accessibleName(), widget), *divmod(number, FIELDS_PER_ROW))
+    for column in range(FIELDS_PER_ROW):
+        grid.setColumnStretch(column, 1)
+    return grid
 
 
 def choose_roster_file(parent: QWidget, on_chosen: Callable[[Path], None]) -> None:
@@ -84,15 +109,12 @@ class ImportRosterDialog(Dialog):
         context: PageContext,
         file_name: str,
         tables: Sequence[RosterTable],
-        *,
-        new_year: bool = False,
     ) -> None:
         title = _("Import {file_name}").format(file_name=file_name)
         super().__init__(parent, "import", title, _("&Import"), context.messages, risk="visible", width=1000)
         self._page = parent
         self._context = context
         self._tables = tables
-        self._new_year = new_year
         self.plan = RosterPlan()
         self._is_current = False
         self._same_person: dict[tuple[int, int], bool] = {}
@@ -102,32 +124,34 @@ class ImportRosterDialog(Dialog):
         self._reinvite = button("", "import.invitations", kind="link", on_click=self._open_reinvite)
         self._banner = Banner(_("Reading the roster ..."), "accent", self._stop)
         self._tabs = self._build_tabs()
-        review = button(
-            _("Review courses"),
-            "import.review",
-            kind="link",
-            on_click=lambda: self._tabs.setCurrentIndex(COURSES_TAB),
-        )
-        self._course_notice = Banner("", "warning", review)
+        self._course_notice = Banner()
+        self._year = YearChooser("import.year")
+        self._year.currentIndexChanged.connect(lambda _index: self._change_year())
+        self._regroups = check_box("import.regroups", _("These classes change during this year"))
+        self._erasures = check_box("import.erasures", _("I have removed erased people from every roster"))
+        for box in (self._regroups, self._erasures):
+            box.toggled.connect(lambda _checked: self._refresh())
         self._export = button(
             _("E&xport skipped rows ..."), "import.export", kind="link", on_click=self._choose_export_path
         )
-        hint = _("Check which column holds each field. Only a name is required.")
         self.add(
-            label(hint, "muted", wrap=True),
+            hbox(self._columns_summary, self._change_columns, self._year, stretch=0),
             self._options,
             self._banner,
             self._tabs,
             hbox(self._reinvite, None, self._export),
         )
-        self.add_status(self._course_notice)
+        self.add_status(self._course_notice, self._regroups, self._erasures)
         self._stop.hide()
         self._show_plan(self.plan)
         self._show_sheet()
         self.on_submit = self._import
         # Departures are not saved, because they must be confirmed each time.
         FormAutosave(
-            self, context, file_name, only=(self._sheet, *self._columns.values(), self._role, self._class)
+            self,
+            context,
+            file_name,
+            only=(self._sheet, self._has_headings, *self._columns.values(), self._role, self._class),
         )
 
     def _build_options(self) -> QWidget:
@@ -139,7 +163,6 @@ class ImportRosterDialog(Dialog):
         for field, box in self._columns.items():
             box.addItem(_("(generate)") if field is RosterField.USERNAME else _("(none)"), "")
         self._role = DropDown("import.default_role", _("Default role"))
-        self._role.addItem(_("Choose ..."), 0)
         for role in (Role.STUDENT, Role.INSTRUCTOR):
             self._role.addItem(_(ROLE_LABELS[role]), int(role))
         for box in (*self._columns.values(), self._role):
@@ -147,17 +170,17 @@ class ImportRosterDialog(Dialog):
         self._class = line_edit("import.extra_class", _("Add all to class"), "", limits.MAX_TITLE_LENGTH)
         self._class.setPlaceholderText(_("Optional"))
         self._class.textChanged.connect(lambda _text: self._refresh())
-        options = QWidget()
-        grid = QGridLayout(options)
-        grid.setContentsMargins(0, 0, 0, 0)
-        grid.setSpacing(10)
-        for number, widget in enumerate((*self._columns.values(), self._role, self._class, self._sheet)):
-            widget.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-            cell = form_field(widget.accessibleName(), widget)
-            grid.addWidget(cell, *divmod(number, FIELDS_PER_ROW))
-            grid.setColumnStretch(number % FIELDS_PER_ROW, 1)
-            if widget is self._sheet and len(self._tables) == 1:
-                cell.hide()
+        self._has_headings = check_box("import.has_headings", _("The first row has headings"))
+        self._has_headings.toggled.connect(lambda _checked: self._show_columns())
+        self._columns_summary = label("", "muted", wrap=True)
+        self._change_columns = button(
+            _("Change columns"), "import.columns", kind="link", on_click=self._reveal_mapping
+        )
+        example = hbox(self._has_headings, label(roster_example(), "small", wrap=True), gap=24, stretch=1)
+        self._mapping_panel = wrap_layout(vbox(example, _field_grid(list(self._columns.values()))))
+        options = wrap_layout(vbox(_field_grid((self._role, self._class, self._sheet)), self._mapping_panel))
+        self._mapping_panel.hide()
+        self._sheet.parentWidget().setVisible(len(self._tables) > 1)
         return options
 
     def _build_tabs(self) -> QTabWidget:
@@ -173,7 +196,6 @@ class ImportRosterDialog(Dialog):
             vbox(self._people),
             vbox(label(hint, "muted", wrap=True), self._departed),
             self._build_matches(),
-            self._build_courses(),
         ):
             page.setContentsMargins(0, 10, 0, 0)
             tabs.addTab(wrap_layout(page), "")
@@ -186,7 +208,7 @@ class ImportRosterDialog(Dialog):
             _("Uncertain matches"),
             [
                 Column(_("In the file"), _format_entry, strong=True, tip=_format_entry),
-                Column(_("Existing account"), lambda row: f"{row.account.name} · {row.account.username}"),
+                Column(_("Existing account"), _format_account, tip=_format_account),
                 Column(
                     _("Decision"),
                     lambda row: _(DECISION_LABELS[row.is_same]),
@@ -204,25 +226,25 @@ class ImportRosterDialog(Dialog):
         hint = _("The same person keeps the account and its grades. A different person gets a new account.")
         return vbox(label(hint, "muted", wrap=True), self._matches, hbox(same, other, None))
 
-    def _build_courses(self) -> QVBoxLayout:
-        self._archive = CheckList("import.archive", _("Courses to archive"))
-        hint = _("Select the courses that have ended. They are archived first, so they keep their students.")
-        return vbox(label(hint, "muted", wrap=True), self._archive)
+    def _show_notices(self, plan: RosterPlan, departures: Sequence[EnrolmentRow]) -> None:
+        titles = list(dict.fromkeys(row.title for row in departures))
+        leaving = _("Students leave {courses}.").format(courses=summarize_names(titles)) if titles else ""
+        self._course_notice.set_message(plan.refusal or leaving, "warning")
+        self._regroups.setVisible(bool(plan.replaced_classes) or self._regroups.isChecked())
+        self._erasures.setVisible(bool(plan.unchecked_erasure))
 
-    def _show_courses(self, departures: Sequence[EnrolmentRow]) -> None:
-        titles = {row.course: row.title for row in departures}
-        labels = {
-            course: ngettext("{title}: {n} student leaves", "{title}: {n} students leave", count).format(
-                title=titles[course], n=count
+    async def _list_years(self) -> None:
+        session = self._context.session
+        if not self._year.count() and (current := await load_current_year(session)):
+            self._year.set_years(
+                [year for year in await load_years(session) if not year.finished], current.id
             )
-            for course, count in Counter(row.course for row in departures).items()
-        }
-        self._archive.set_choices(labels, self._archive.checked())
-        self._tabs.setTabText(COURSES_TAB, _("Courses ({n})").format(n=len(titles)))
-        text = _("Students leave {courses}. If a new year is starting, archive these courses.")
-        self._course_notice.set_message(
-            text.format(courses=summarize_names(list(titles.values()))) if titles else "", "warning"
-        )
+
+    def _change_year(self) -> None:
+        """Forget the departures and the regrouping, which the user confirmed for another year."""
+        self._departed.set_choices([])
+        self._regroups.setChecked(False)
+        self._refresh()
 
     def _decide(self, *, is_same: bool) -> None:
         self._same_person |= {match.key: is_same for match in self._matches.selected_rows()}
@@ -231,14 +253,44 @@ class ImportRosterDialog(Dialog):
     def _mapping(self) -> ColumnMapping:
         return {field: tuple(map(int, box.currentData().split())) for field, box in self._columns.items()}
 
+    def _table(self) -> RosterTable:
+        return self._tables[self._sheet.currentIndex()].with_headings(self._has_headings.isChecked())
+
     def _show_sheet(self) -> None:
+        table = recall_headings(
+            self._tables[self._sheet.currentIndex()], self._context.preferences.roster_headings
+        )
+        self._has_headings.setChecked(table.has_headings)
+        self._show_columns()
+
+    def _reveal_mapping(self) -> None:
+        self._mapping_panel.show()
+        if self._change_columns.hasFocus():
+            self._has_headings.setFocus()
+        self._change_columns.hide()
+
+    def _describe_columns(self) -> str:
+        table = self._table()
+        if not table.has_headings:
+            return _("No headings were recognised, so the first row is read as a person.")
+        used = {index for columns in self._mapping().values() for index in columns}
+        ignored = [heading for index, heading in enumerate(table.headings) if heading and index not in used]
+        if ignored:
+            return _("Columns that are not imported: {names}.").format(names=summarize_names(ignored))
+        return _("All columns are imported.")
+
+    def _show_columns(self) -> None:
         """List the sheet's columns for each field. An item's data is its space-separated column indexes."""
-        headings = self._tables[self._sheet.currentIndex()].headings
+        headings = self._table().headings
         titles = [
             heading or _("Column {number}").format(number=index + 1) for index, heading in enumerate(headings)
         ]
         self._same_person.clear()
         mapping = suggest_mapping(headings, self._context.preferences.roster_headings)
+        if mapping.keys().isdisjoint((RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME)):
+            self._reveal_mapping()
+        if not mapping and len(headings) == 1:
+            mapping = {RosterField.NAME: (0,)}
         for field, box in self._columns.items():
             suggested = mapping.get(field, ())
             choices = dict.fromkeys([*((index,) for index in range(len(titles))), suggested])
@@ -257,18 +309,19 @@ class ImportRosterDialog(Dialog):
 
     async def _preview(self) -> None:
         await asyncio.sleep(PREVIEW_DELAY_S)
-        role = self._role.currentData()
+        self._columns_summary.setText(self._describe_columns())
+        await self._list_years()
         options = RosterOptions(
-            Role(role) if role else None,
+            Role(self._role.currentData()),
             self._mapping(),
             self._class.text(),
             dict(self._same_person),
-            self._new_year,
+            year=self._year.year_id(),
+            regroups=self._regroups.isChecked(),
+            erasures_checked=self._erasures.isChecked(),
         )
         try:
-            plan = await importer.preview_table(
-                self._context.session, self._tables[self._sheet.currentIndex()], options
-            )
+            plan = await importer.preview_table(self._context.session, self._table(), options)
         except InvalidInputError as error:
             self._show_plan(RosterPlan())
             self._banner.set_message(error.message, "warning")
@@ -286,17 +339,20 @@ class ImportRosterDialog(Dialog):
             departed=len(plan.departed),
             skipped=len(plan.skipped),
         )
-        if plan.needs_role:
-            text += " " + _("Choose a default role for the people who have none in the file.")
-        elif plan.unconfirmed:
+        if plan.unconfirmed:
             text += " " + _("Rows under Uncertain are left out until you decide who they are.")
         elif plan.departed:
             text += " " + _("Confirm who has left under Departed.")
         warnings = list(self._warnings(plan))
-        needs_attention = plan.needs_role or plan.skipped or plan.unconfirmed or warnings
+        needs_attention = plan.skipped or plan.unconfirmed or warnings
         self._banner.set_message(" ".join((text, *warnings)), "warning" if needs_attention else "accent")
 
     def _warnings(self, plan: RosterPlan) -> Iterator[str]:
+        yield from plan.warnings
+        if self._table().above:
+            yield _("If the file has no headings, clear “The first row has headings” under Change columns.")
+        if plan.unchecked_erasure and not plan.options.erasures_checked:
+            yield _("New people are skipped until you confirm below that no roster lists an erased person.")
         if self._tables[0].is_encoding_uncertain:
             yield _("If the names look wrong, choose another encoding or save the file as “CSV UTF-8”.")
         if any(new.username_source is UsernameSource.SERIAL_NUMBER for new in plan.new):
@@ -306,7 +362,7 @@ class ImportRosterDialog(Dialog):
             )
 
     def _show_plan(self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = ()) -> None:
-        self._show_courses(departures)
+        self._show_notices(plan, departures)
         self.plan = plan
         self._people.set_rows(_preview_rows(plan))
         self._export.setVisible(bool(plan.skipped))
@@ -320,8 +376,9 @@ class ImportRosterDialog(Dialog):
         counts = [len(rows) for rows in (self._people.rows, plan.departed, plan.uncertain)]
         for index, title in enumerate((_("People ({n})"), _("Departed ({n})"), _("Uncertain ({n})"))):
             self._tabs.setTabText(index, title.format(n=counts[index]))
+            self._tabs.setTabVisible(index, index == 0 or counts[index] > 0)
+        self._tabs.tabBar().setVisible(any(counts[1:]))
         counts[0] -= len(plan.unchanged)
-        counts.append(len(departures))
         if plan.unconfirmed:
             self._tabs.setCurrentIndex(UNCERTAIN_TAB)
         elif not counts[self._tabs.currentIndex()]:
@@ -343,8 +400,8 @@ class ImportRosterDialog(Dialog):
         relabel(self.submit_button, text.format(n=count) if count else _("&Import"))
         self.submit_button.setEnabled(
             self._is_current
-            and not plan.needs_role
-            and bool(plan.new or plan.changed or confirmed or plan.new_year)
+            and not plan.refusal
+            and bool(plan.new or plan.changed or confirmed or plan.confirmed)
         )
 
     def _open_reinvite(self) -> None:
@@ -361,29 +418,25 @@ class ImportRosterDialog(Dialog):
         """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""
         await importer.require_quorum(self._context.session)
         leavers = set(self._departed.selected_people())
-        archive = set(self._archive.checked())
         departures = await importer.preview_roster_departures(self._context.session, self.plan, leavers)
-        await confirm_departures(
-            self, self._context, (row for row in departures if row.course not in archive)
-        )
+        await confirm_departures(self, self._context, departures)
         if self.plan.changes_staff(leavers):
             await reauthenticate(self, self._context)
         preferences = self._context.preferences
-        headings = self._tables[self._sheet.currentIndex()].headings
+        headings = self._table().headings
         preferences.roster_headings = remember_mapping(headings, self._mapping(), preferences.roster_headings)
         relabel(self.cancel_button, _("&Close"))
-        for widget in (self._options, self._tabs, self._reinvite):
+        for widget in (self._options, self._year, self._tabs, self._reinvite, self._regroups, self._erasures):
             widget.setEnabled(False)
         self._stop.show()
-        await asyncio.wait([self._context.run_in_background(self._run_import(leavers, archive))])
+        await asyncio.wait([self._context.run_in_background(self._run_import(leavers))])
 
-    async def _run_import(self, leavers: set[int], archive: set[int]) -> None:
+    async def _run_import(self, leavers: set[int]) -> None:
         context = self._context
         result = await importer.import_roster(
             context.session,
             self.plan,
             confirmed_leavers=leavers,
-            archive=archive,
             on_progress=self._on_progress,
             should_stop=self._stopped.is_set,
         )
@@ -437,3 +490,9 @@ def _format_entry(match: UncertainMatch) -> str:
     return " · ".join(
         filter(None, (entry.name, entry.username, entry.email, entry.external_id, *entry.classes))
     )
+
+
+def _format_account(match: UncertainMatch) -> str:
+    account = match.account
+    status = "" if account.active else _("Left the school")
+    return " · ".join(filter(None, (account.name, account.username, status)))

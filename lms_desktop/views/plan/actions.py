@@ -243,7 +243,7 @@ class PlanActions:
         self._open_bulk(BulkScheduleDialog(self._page, self._plan, items))
 
     async def _post(self, items: Sequence[PlanItem]) -> None:
-        courses = await courses_api.list_courses(self._session)
+        courses = [row for row in await courses_api.list_courses(self._session) if not row.is_class_page]
         if not (others := [row for row in courses if row.is_staff and row.course != self._course]):
             raise InvalidInputError(_("You teach no other current course."))
         self._open_bulk(BulkPostDialog(self._page, self._plan, items, others))

@@ -57,8 +57,8 @@ class SetupCard(Card):
 
     def __init__(self, steps: Mapping[str, Callable[[], None]]) -> None:
         titles = {
-            "import": _("Import course"),
-            "material": _("Add material"),
+            "import": _("Import a book or course"),
+            "material": _("Add files"),
             "assignment": _("Create an assignment"),
             "enrol": _("Enrol students"),
         }

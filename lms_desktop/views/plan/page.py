@@ -154,11 +154,6 @@ class PlanPage(Page):
         self._filter.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToContents)
         self._filter.activated.connect(self._on_filter_changed)
         self._collapse = button("", "course.collapse", kind="quiet", on_click=self._toggle_all)
-        self._add_section = button(
-            _("New &section ..."),
-            "course.add_section",
-            on_click=lambda: self._add(ItemKind.SECTION, Placement()),
-        )
         self._add_item = attach_lazy_menu(
             button(_("A&dd"), "course.add", kind="primary", icon_name="plus"),
             lambda menu: self._fill_add_menu(Placement(), menu),
@@ -175,7 +170,6 @@ class PlanPage(Page):
         finding = wrap_layout(hbox(self._select_all, self._search, self._filter, self._collapse))
         return FlowLayout(
             finding,
-            self._add_section,
             self._add_item,
             self._selection,
             self._publish_button,
@@ -189,8 +183,7 @@ class PlanPage(Page):
         for control in (self._search, self._filter):
             control.setVisible(bool(self.plan.items))
         self._select_all.setChecked(bool(selection))
-        for widget in (self._add_section, self._add_item):
-            widget.setVisible(can_edit and not selection)
+        self._add_item.setVisible(can_edit and not selection)
         for widget in (self._selection, self._publish_button):
             widget.setVisible(bool(selection))
         relabel(
@@ -261,7 +254,16 @@ class PlanPage(Page):
         if self._is_first_visit and labels.shows_progress and len(labels.plan.items) > LONG_PLAN:
             sections = (item for item in labels.plan.items if item.row.is_section)
             self.list.collapsed.update(item.plan_id for item in sections if labels.is_done(item))
+        if self._state.position is None and self._is_first_visit:
+            self._start_at_current_section(labels.plan)
         self.list.view.scroll_to(self._state.position)
+
+    def _start_at_current_section(self, plan: Plan) -> None:
+        current = plan.current_section(now_ms())
+        sections = [item.plan_id for item in plan.items if item.row.is_section]
+        if current in sections[1:]:  # In the first week, the course's introduction matters too.
+            self._state.position = (current, 0)
+            self.list.collapsed.discard(current)
 
     def _focus_awaited_item(self) -> None:
         if self.plan.find(self._state.focus):

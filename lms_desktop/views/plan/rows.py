@@ -17,15 +17,16 @@ from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.widgets.common import (
+    ElidedLabel,
     RowButton,
-    add_to_layout,
     button,
-    clear_layout,
     hbox,
     icon_button,
     label,
     named,
     pill,
+    plain_tooltip,
+    restyle,
     vbox,
     wrap_layout,
 )
@@ -75,21 +76,20 @@ class PlanRow(QWidget):
         self._is_section = item.kind is ItemKind.SECTION
         self._is_first = self._is_last = self._is_selected = False
         self._colour = "accent"
-        self._shown_badges: list[tuple[str, str]] = []
         self._summary: ContentLabel | None = None
         self._icon = IconLabel("page", size=22)
         self._done = IconLabel("circle", size=20)
         self._title = label(
             "", "section" if self._is_section else "subheading" if item.is_heading else "strong", wrap=True
         )
-        self._details = label("", "small", wrap=not item.is_heading)
-        self._badges = hbox(gap=6)
+        self._details = ElidedLabel("", "small")
+        self._badge = pill()
         texts = (
             hbox(self._title, self._details) if item.is_heading else vbox(self._title, self._details, gap=1)
         )
         padding = 10 if self._is_section else 6
         content = hbox(
-            self._icon, texts, self._badges, self._done, gap=12, margins=(10, padding, 10, padding), stretch=1
+            self._icon, texts, self._badge, self._done, gap=12, margins=(10, padding, 10, padding), stretch=1
         )
         self.main = RowButton(self.name, item.title, content)
         self.main.clicked.connect(lambda: handlers.open(item.plan_id))
@@ -138,17 +138,19 @@ class PlanRow(QWidget):
         badges = labels.badges(item)
         is_done = labels.is_done(item)
         self._title.setText(item.title)
-        self._details.setText("  ·  ".join(details))
+        notes = [text for text, _tone in badges[1:]]
+        self._details.set_full_text("  ·  ".join([*notes, *details]))
+        self.main.setToolTip(plain_tooltip(self._details.full_text))
         icon_name = (
             ("chevron-right" if is_collapsed else "chevron-down") if self._is_section else item_icon(item)
         )
         self._icon.set_icon(icon_name, self._colour if item.record and not item.archived else "muted")
         self._done.set_icon(*(("check-circle", "success") if is_done else ("circle", "field")))
         self._done.setVisible(is_done is not None)
-        if badges != self._shown_badges:
-            self._shown_badges = badges
-            clear_layout(self._badges)
-            add_to_layout(self._badges, tuple(pill(*badge) for badge in badges))
+        badge, tone = badges[0] if badges else ("", "")
+        self._badge.setText(badge)
+        restyle(self._badge, tone=tone)
+        self._badge.setVisible(bool(badge))
         spoken = [item.title, *details, *(text for text, _tone in badges)]
         if item.is_heading:
             spoken.insert(1, _(KINDS[item.kind][0]))

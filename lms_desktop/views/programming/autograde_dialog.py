@@ -13,7 +13,7 @@ from lms_desktop.client.programming.suites import prepare_rubric
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.programming.results import CaseResultsView
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import Banner, button, named, relabel
+from lms_desktop.views.widgets.common import Banner, button, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -67,11 +67,16 @@ class AutogradeDialog(Dialog):
         self._table.setMinimumHeight(100)
         self._table.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
         results = CaseResultsView("autograde")
+        results.setMinimumHeight(150)  # leaves room for the students in a short window
         self._table.row_selected.connect(lambda line: results.set_results(line.results if line else ()))
-        self.add(self._status, self._table, results)
+        panes = vbox(self._table, results, gap=12)
+        self.add(self._status)
+        self.body.addWidget(
+            wrap_layout(panes), 1
+        )  # Unlike its panes, it has a height for the body to scroll.
         self.add_status(self._mismatch, self._progress)
-        self.body.setStretchFactor(self._table, 2)
-        self.body.setStretchFactor(results, 3)
+        panes.setStretchFactor(self._table, 2)
+        panes.setStretchFactor(results, 3)
         self.setMinimumHeight(min(680, self._available_size().height()))
         self._replace = button(_("Re&place earlier scores"), "autograde.replace")
         self._replace.clicked.connect(lambda: self.tasks.start(self._overwrite(), busy=self._replace))

@@ -53,7 +53,7 @@ class RunDialog(Dialog):
         self._end = button(_("&End input"), "run.end", on_click=lambda: self._send(""))
         self._stop = button(_("&Stop"), "run.stop", icon_name="stop", on_click=self._on_stop)
         self._status = Banner()
-        right = vbox(self._drawing, self._output, hbox(self._input, self._end))
+        right = vbox(self._drawing, self._output, self._input, hbox(None, self._end))
         right.setStretch(0, 3)
         right.setStretch(1, 2)
         panes = make_splitter(

@@ -19,8 +19,9 @@ class HeldChangesDialog(ChangesDialog[HeldChange]):
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         text = _(
-            "These changes arrived after their author's passphrase was replaced or their account was "
-            "deactivated. Anyone who knew the old passphrase could have made them, so check with the author. "
+            "These changes arrived after their course was archived, or after their author's passphrase was "
+            "replaced or their account was deactivated. Anyone who knew an old passphrase could have made "
+            "them, so check with the author. Unarchive a course before you accept its changes. "
             "Accepting saves them in your name. Grades stay drafts until you release them."
         )
         warning = Banner(text, "warning")

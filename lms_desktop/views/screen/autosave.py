@@ -118,7 +118,6 @@ class _FieldAccessor(NamedTuple):
 
 
 _ACCESSORS = (
-    _FieldAccessor(QLineEdit, "textChanged", QLineEdit.text, QLineEdit.setText),
     _FieldAccessor(QPlainTextEdit, "textChanged", QPlainTextEdit.toPlainText, QPlainTextEdit.setPlainText),
     _FieldAccessor(
         DueDateEdit,
@@ -126,6 +125,7 @@ _ACCESSORS = (
         lambda field: field.dateTime().toString(Qt.DateFormat.ISODate),
         lambda field, text: field.setDateTime(QDateTime.fromString(text, Qt.DateFormat.ISODate)),
     ),
+    _FieldAccessor(QLineEdit, "textChanged", QLineEdit.text, QLineEdit.setText),
     _FieldAccessor(QComboBox, "currentTextChanged", QComboBox.currentText, QComboBox.setCurrentText),
     _FieldAccessor(
         QSpinBox,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -31,6 +31,7 @@ from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScope
 
 if TYPE_CHECKING:
+    from lms_desktop.client.inbox import InboxItem
     from lms_desktop.client.paper.import_job import ScanImportJob
 
 LOADING_INDICATOR_DELAY_MS = 300
@@ -69,6 +70,20 @@ class PlanViewState:
 
 
 @dataclass(frozen=True, slots=True)
+class InboxEntry:
+    """An inbox item as the dashboard shows it.
+
+    Attributes:
+        is_notification: False if another part of the dashboard already lists the item's subject.
+    """
+
+    item: InboxItem
+    badge: str
+    tone: str
+    is_notification: bool
+
+
+@dataclass(frozen=True, slots=True)
 class PageContext:
     """The session and window services that every page receives.
 
@@ -92,6 +107,7 @@ class PageContext:
     sign_out: Callable[[], None]
     refresh_status: Callable[[], None]
     reload_inbox: Callable[[], Coroutine[Any, Any, object]]
+    open_inbox_item: Callable[[InboxItem], None]
     preferences: Preferences
     run_in_background: Callable[..., Any]
     run_save: Callable[[Coroutine[Any, Any, bool]], Any]
@@ -125,6 +141,9 @@ class Page(QWidget):
 
     rerouted = Signal(object)
     """Emitted with the `Route` that now leads to this page, for example once a new item has an ID."""
+
+    retitled = Signal(str)
+    """Emitted with the text for the window's top bar, which otherwise shows the route's title."""
 
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
@@ -182,6 +201,11 @@ class Page(QWidget):
         return self.course_id
 
     @property
+    def help_key(self) -> str:
+        """The loaded page's key in `PAGE_TOPICS` if that depends on its tab, or "" for its route's name."""
+        return ""
+
+    @property
     def innermost(self) -> Page:
         """The page of the current tab if this page's tabs are pages, or else itself."""
         return self
@@ -229,6 +253,13 @@ class Page(QWidget):
 
     def set_projecting(self, is_projecting: bool) -> None:
         """Called when projector mode is switched, and before the first load."""
+
+    def set_inbox(self, entries: Sequence[InboxEntry]) -> None:
+        """Called when the page opens, and whenever the user's inbox has been reloaded."""
+
+    async def submit_work(self) -> bool:
+        """Submit the work that the student has prepared on this page, and return whether that succeeded."""
+        return False
 
     def on_leave(self) -> None:
         """Called before the user navigates away."""

@@ -49,6 +49,7 @@ class DataExportDialog(Dialog):
         self._step = ElidedLabel("", "muted")
         self._outcome = Banner()
         self.omissions = text_edit("data_export.omissions", _("Missing from this archive"), "", 100)
+        self.omissions.setMaximumHeight(self.omissions.minimumHeight())
         self.omissions.setReadOnly(True)
         self.add_status(self._bar, self._step, self._outcome, self.omissions)
         for widget in (self._bar, self._step, self.omissions):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from PySide6.QtWidgets import QWidget
 
@@ -14,10 +14,14 @@ from lms_desktop.client.machines import restore, setup
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.restore import RestoreFormData
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import WelcomeView
 from lms_desktop.views.widgets.notifications import Notifier
+
+if TYPE_CHECKING:
+    from lms_desktop.views.shell.shell import Shell
 
 
 class WizardHost(Protocol):
@@ -26,6 +30,7 @@ class WizardHost(Protocol):
     link: NodeClient | None
     messages: Notifier
     user_data: Path
+    shell: Shell | None
 
     def show_view(self, view: QWidget) -> None: ...
 
@@ -51,6 +56,7 @@ class FirstRunWizard:
         self._view.create_requested.connect(self._create_school)
         self._view.language_chosen.connect(window.choose_language)
         self._view.join_requested.connect(self._join)
+        self._view.restore_view.opened.connect(self._find_stick)
         self._view.restore_view.folder_selected.connect(self._find_backups)
         self._view.restore_view.restore_requested.connect(self._restore)
         window.show_view(self._view)
@@ -70,10 +76,15 @@ class FirstRunWizard:
             self._window.set_school_name(school)
             person = created.session.person
             view = PassphraseView(person.name, person.username, created.passphrase)
-            view.confirmed.connect(lambda: self._window.open_session(created.session))
+            view.confirmed.connect(lambda: self._open_class_setup(created.session))
             self._window.show_view(view)
 
         self._window.run_for_view(work, self._view)
+
+    def _open_class_setup(self, session: Session) -> None:
+        self._window.open_session(session)
+        assert self._window.shell is not None
+        self._window.shell.navigate(Route("class_setup"))
 
     async def _show_kit(self, kit: RecoveryKitText) -> None:
         from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog  # loads Qt's print support
@@ -85,6 +96,14 @@ class FirstRunWizard:
     def _join(self, path: Path) -> None:
         async def work() -> None:
             self._window.show_stage(await setup.join_school(self._window.link, provisioning=path))
+
+        self._window.run_for_view(work, self._view)
+
+    def _find_stick(self) -> None:
+        async def work() -> None:
+            stick = await restore.find_stick_with_backups()
+            if stick is not None:
+                self._view.restore_view.show_backups(stick, await restore.find_backups(stick))
 
         self._window.run_for_view(work, self._view)
 
@@ -111,7 +130,7 @@ class FirstRunWizard:
                 form.on_finished()
             self._window.messages.success(
                 _("{school} has been restored on this computer.").format(school=restored.school),
-                hint=_("Sign in, then add the other computers with a new provisioning file."),
+                hint=_("Sign in. If the school has other computers, add them again under Computers."),
             )
             self._window.show_stage(await setup.get_setup_status(self._window.link))
             if not request.username:

@@ -1,16 +1,16 @@
-"""The inbox dialog and desktop notifications.
+"""The labels and destinations of inbox items, desktop notifications and the status history.
 
 New items trigger a desktop notification while the window is in the background. Without a system tray, only
-the badge in the header shows them.
+the dashboard and its badge in the sidebar show them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Hashable
+from collections.abc import Hashable, Sequence
 from functools import partial
 
 from PySide6.QtCore import QObject, Signal
-from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
+from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QWidget
 
 from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, dismiss_submission
@@ -19,9 +19,9 @@ from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.discussions.post_text import PostText
-from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.page import InboxEntry, Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import Card, EmptyState, label, named, reserve_space, set_visible, vbox
+from lms_desktop.views.widgets.common import Card, EmptyState, label, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
@@ -34,6 +34,7 @@ KIND_LABELS = {
     InboxKind.FEEDBACK: (N_("Feedback"), "success"),
     InboxKind.MESSAGE: (N_("New message"), "accent"),
     InboxKind.REPORT_CARD: (N_("Report card"), "success"),
+    InboxKind.CORRECTED_CARD: (N_("Out of date"), "warning"),
     InboxKind.REPLY: (N_("New reply"), "accent"),
     InboxKind.TOPIC_REPLY: (N_("New reply"), "accent"),
     InboxKind.REPORTED_POSTS: (N_("Reported"), "danger"),
@@ -53,16 +54,42 @@ KIND_LABELS = {
     InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
     InboxKind.HELD: (N_("Late"), "warning"),
+    InboxKind.PARTNER: (N_("Worked with"), "accent"),
     InboxKind.CLAIM: (N_("Lost work"), "warning"),
     InboxKind.TRANSFER: (N_("Transfer"), "accent"),
-    InboxKind.COPY_COURSE: (N_("Year end"), "accent"),
-    InboxKind.YEAR_END: (N_("Year end"), "warning"),
+    InboxKind.COPY_COURSE: (N_("New year"), "accent"),
+    InboxKind.YEAR_SETUP: (N_("Notice"), "accent"),
     InboxKind.BACKUP: (N_("Backup"), "danger"),
     InboxKind.MACHINE: (N_("Computer"), "warning"),
     InboxKind.RECOVERY_KIT: (N_("Security"), "warning"),
     InboxKind.ALARM: (N_("Alert"), "danger"),
 }
 SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_("Error")}
+_KINDS_WITH_OWN_CARD = (
+    InboxKind.ASSIGNMENT,
+    InboxKind.MATERIAL,
+    InboxKind.QUESTION,
+    InboxKind.PENDING_REWRAP,
+    InboxKind.BACKUP,
+)
+
+
+def build_entries(items: Sequence[InboxItem], role: Role) -> list[InboxEntry]:
+    """Label inbox items for the dashboard. Errors come first, so that newer items cannot hide them."""
+    entries = []
+    for item in items:
+        badge, tone = KIND_LABELS[item.kind]
+        entries.append(InboxEntry(item, _(badge), tone, _is_notification(item, role)))
+    return sorted(entries, key=lambda entry: entry.tone != "danger")
+
+
+def _is_notification(item: InboxItem, role: Role) -> bool:
+    if item.kind is InboxKind.ANNOUNCEMENT:
+        return role is Role.ADMINISTRATOR  # The other dashboards show announcements in full.
+    if item.kind is InboxKind.DISCUSSION:
+        is_group = not item.number
+        return item.is_voluntary or is_group  # Required discussions are listed with the work that is due.
+    return item.kind not in _KINDS_WITH_OWN_CARD
 
 
 def route_for_item(item: InboxItem, role: Role) -> Route | None:
@@ -86,6 +113,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.DISCUSSION: assignment,
         InboxKind.FEEDBACK: assignment,
         InboxKind.REPORT_CARD: Route("report_card", item.number, _("Report card")),
+        InboxKind.CORRECTED_CARD: Route("report_cards", item.course, item.subtitle, item.number),
         InboxKind.MATERIAL: Route("material", item.number, item.subtitle, item.course),
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
         InboxKind.MESSAGE: question,
@@ -99,12 +127,12 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.HELD: grading,
         InboxKind.REJECTED_WORK: grading if item.number else None,
         InboxKind.CLAIM: grading,
+        InboxKind.PARTNER: grading,
         InboxKind.REGRADE: grading,
         InboxKind.GRADE_CONFLICT: grading,
         InboxKind.TRANSFER: Route("gradebook", item.course, item.subtitle),
         InboxKind.PENDING_REWRAP: course,
         InboxKind.COPY_COURSE: course,
-        InboxKind.YEAR_END: Route("people"),
         InboxKind.BACKUP: Route("backup"),
         InboxKind.MACHINE: Route("machines"),
         InboxKind.ALARM: Route("machines"),
@@ -155,101 +183,13 @@ async def _add_rejected_texts(dialog: Dialog, session: Session, notice: Rejectio
         dialog.add(Card(label(each.heading, "strong", wrap=True), text, padding=10, role="inset"))
 
 
-class InboxDialog(Dialog):
-    """Lists the user's inbox items and, on a second tab, the app's messages since sign-in."""
+class StatusHistoryDialog(Dialog):
+    """Lists the messages that the status bar has shown since sign-in."""
 
-    def __init__(
-        self,
-        parent: QWidget,
-        messages: Notifier,
-        zone: str,
-        items: tuple[InboxItem, ...],
-        on_open: Callable[[InboxItem], None],
-        load: Callable[[], Awaitable[tuple[InboxItem, ...]]],
-    ) -> None:
-        super().__init__(parent, "inbox", _("Inbox"), _("&Open"), messages, width=820)
-        self._on_open = on_open
-        self._load = load
-        self.cancel_button.setText(_("&Close"))
-        self.cancel_button.setAccessibleName(_("Close"))
-        self.items: Table[InboxItem] = Table(
-            "inbox.items",
-            _("Inbox items"),
-            [
-                Column(
-                    "",
-                    lambda item: _(KIND_LABELS[item.kind][0]),
-                    120,
-                    tone=lambda item: KIND_LABELS[item.kind][1],
-                ),
-                Column(
-                    _("Subject"),
-                    lambda item: item.title,
-                    strong=True,
-                    tip=lambda item: f"{item.title}  ·  {item.subtitle}",
-                ),
-                Column(
-                    _("Related to"),
-                    lambda item: item.subtitle,
-                    170,
-                    muted=True,
-                    tip=lambda item: item.subtitle,
-                ),
-                Column(
-                    _("Date"),
-                    lambda item: (
-                        format_time_ago(item.timestamp_ms, zone, now_ms()) if item.timestamp_ms else _("now")
-                    ),
-                    110,
-                    muted=True,
-                    key=lambda item: item.timestamp_ms,
-                ),
-            ],
-            identity=lambda item: item.key,
-        )
-        self.items.row_activated.connect(lambda _item: self.submit())
-        self._empty = EmptyState(
-            "inbox",
-            _("You're all caught up"),
-            _("New activity and items that need your attention will appear here."),
-        )
-        self.tabs = named(QTabWidget(), "inbox.tabs", _("Inbox tabs"))
-        self.tabs.tabBar().setObjectName("inbox.tab_bar")
-        self.tabs.tabBar().setAccessibleName(_("Inbox tabs"))
-        items_tab = QWidget()
-        messages_tab = QWidget()
-        items_tab.setLayout(vbox(self.items, self._empty, None, margins=(0, 10, 0, 0)))
-        messages_tab.setLayout(vbox(*_build_message_history(messages, zone), None, margins=(0, 10, 0, 0)))
-        self.tabs.addTab(items_tab, "")
-        self.tabs.addTab(messages_tab, _("Status history"))
-        self.tabs.currentChanged.connect(lambda tab: self.submit_button.setVisible(tab == 0))
-        reserve_space(self.submit_button)
-        self.cancel_button.setObjectName("inbox.close")
-        self.add(self.tabs)
-        self.on_submit = self._open_selected
-        self.show_items(items)
-        self.items.setFocus()
-        self.tasks.start(self._reload(), key="load")
-
-    def show_items(self, items: tuple[InboxItem, ...]) -> None:
-        """Show the items, and select the first if none is selected."""
-        self.items.set_rows(items)
-        self.items.fit_to_rows(VISIBLE_ROWS)
-        if items and self.items.selected_row() is None:
-            self.items.select(items[0].key)
-        self.items.setVisible(bool(items))
-        self._empty.setVisible(not items)
-        self.submit_button.setEnabled(bool(items))
-        self.tabs.setTabText(0, _("Inbox ({n})").format(n=len(items)) if items else _("Inbox"))
-
-    async def _reload(self) -> None:
-        self.show_items(await self._load())
-        self.fit_to_content()
-
-    async def _open_selected(self) -> None:
-        item = self.items.selected_row()
-        if item is not None:
-            self._on_open(item)
+    def __init__(self, parent: QWidget, messages: Notifier, zone: str) -> None:
+        super().__init__(parent, "status_history", _("Status history"), _("&Close"), messages, width=820)
+        self.cancel_button.hide()
+        self.add(*_build_message_history(messages, zone))
 
 
 def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWidget]:
@@ -259,7 +199,7 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
         return round(message.at.timestamp() * 1000) if message.at is not None else 0
 
     table: Table[Notification] = Table(
-        "inbox.messages",
+        "status_history.messages",
         _("Status history"),
         [
             Column(

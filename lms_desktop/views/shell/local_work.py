@@ -23,7 +23,17 @@ from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
-from lms_desktop.views.widgets.common import Banner, ElidedLabel, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    button,
+    hbox,
+    label,
+    named,
+    relabel,
+    restyle,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_folder, confirm
 from lms_desktop.views.widgets.direction import BidiDelegate
 
@@ -55,6 +65,13 @@ class Reminders:
     @property
     def has_work(self) -> bool:
         return bool(self.assignments or self.open_files or self.edited_files)
+
+    def route_to_submit(self, open_assignment: int | None) -> Route | None:
+        """Return the page of the work that the student would mean to submit: the open or the only one."""
+        for assignment_id, title in self.assignments.items():
+            if assignment_id == open_assignment or len(self.assignments) == 1:
+                return Route("assignment", assignment_id, title)
+        return None
 
 
 async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> Reminders:
@@ -109,6 +126,17 @@ class ReminderDialog(Dialog):
             self._add_secret_file(number, file)
         self.cancel_button.setFocus()
 
+    def offer_submission(self, title: str, on_chosen: Callable[[], object]) -> None:
+        """Make submitting the assignment with this title the dialog's primary action."""
+        submit = button(_("&Submit and sign out"), "reminder.submit", kind="primary", on_click=self.reject)
+        submit.clicked.connect(lambda: on_chosen())
+        restyle(self.submit_button, kind="")
+        self.submit_button.setDefault(False)
+        self.footer.addWidget(submit)
+        self.add(
+            label(_("Is “{title}” finished? You can submit it now.").format(title=title), "strong", wrap=True)
+        )
+
     def _add_secret_file(self, number: int, file: SecretFile) -> None:
         async def delete() -> None:
             await asyncio.to_thread(delete_secret_file, file)
@@ -129,7 +157,7 @@ class ReminderDialog(Dialog):
     def _add_work(self, context: PageContext, pending: Reminders) -> None:
         for text, names in (
             (
-                _("Not submitted yet: {names}. Open the assignment to submit your work."),
+                _("Not submitted yet: {names}."),
                 list(pending.assignments.values()),
             ),
             (

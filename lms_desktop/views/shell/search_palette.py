@@ -1,28 +1,32 @@
-"""The Ctrl+K palette: search for a page, course, assignment, material, message or person."""
+"""The Ctrl+K palette: search for pages, actions, course content, people and help."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+import asyncio
+from collections.abc import Sequence
+from functools import cache, partial
 
 from PySide6.QtCore import QEvent, QObject, QSize, Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client import search as api
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.text.folding import fold_text
-from lms_desktop.views.screen.page import Route
+from lms_desktop.views.help.guides import GuideSection, list_sections
+from lms_desktop.views.help.topics import SEARCHED_GUIDES
+from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
+from lms_desktop.views.shell.search_commands import PaletteItem, load_commands
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import label, named, plain_tooltip
-from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.dialogs import Dialog, request_help
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.notifications import Notifier
 
 VISIBLE_ROWS = 9
+MAX_HELP_RESULTS = 8
 KIND_LABELS = {
     api.SearchKind.COURSE: (N_("Course"), "book"),
     api.SearchKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
@@ -42,36 +46,43 @@ _KEY_STEPS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class PaletteItem:
-    """One row of the palette and the route that it opens."""
+class HelpIndex:
+    """The sections of the guides that suit a role. Building it reads files, so use a thread."""
 
-    route: Route
-    title: str
-    subtitle: str
-    icon_name: str
+    def __init__(self, role: Role) -> None:
+        self._sections = [section for path in SEARCHED_GUIDES[role] for section in list_sections(path)]
+        entries = [
+            api.SearchEntry(
+                api.SearchKind.HELP, number, 0, section.guide_title, section.title, section.text, False
+            )
+            for number, section in enumerate(self._sections)
+        ]
+        self._entries = api.index_entries(entries)
+
+    def find(self, query: str) -> list[GuideSection]:
+        """Return the best matches, with those in a heading first."""
+        matches = api.find_matches(self._entries, query, limit=MAX_HELP_RESULTS)
+        return [self._sections[match.entry.number] for match in matches]
+
+
+_load_help_index = cache(HelpIndex)
 
 
 class PaletteDialog(Dialog):
     """A search field with a list of results. The query never leaves this computer."""
 
-    def __init__(
-        self,
-        parent: QWidget,
-        session: Session,
-        messages: Notifier,
-        pages: Sequence[PaletteItem],
-        navigate: Callable[[Route], None],
-    ) -> None:
-        super().__init__(parent, "palette", _("Go to"), _("&Go"), messages, width=640)
-        self._session = session
+    def __init__(self, parent: QWidget, context: PageContext, pages: Sequence[PaletteItem]) -> None:
+        super().__init__(parent, "palette", _("Go to"), _("&Go"), context.messages, width=640)
+        self._context = context
+        self._session = context.session
         self._pages = tuple(pages)
-        self._navigate = navigate
+        self._commands: list[PaletteItem] = []
+        self._help: HelpIndex | None = None
         self._entries: tuple[api.IndexedEntry, ...] = ()
         self.field = named(QLineEdit(), "palette.query", _("Search"))
-        self.field.setPlaceholderText(_("Courses, assignments, materials, announcements, messages, people"))
+        self.field.setPlaceholderText(_("Pages, actions, courses, assignments, messages, people, help"))
         self.field.setMaxLength(api.MAX_QUERY_CHARS)
-        self.field.textChanged.connect(self._update_results)
+        self.field.textChanged.connect(lambda: self._update_results())
         self.field.installEventFilter(self)
         self.list = named(QListWidget(), "palette.results", _("Results"))
         self.list.setItemDelegate(BidiDelegate(self.list))
@@ -94,16 +105,27 @@ class PaletteDialog(Dialog):
         return item.data(Qt.ItemDataRole.UserRole) if item is not None else None
 
     async def _load(self) -> None:
+        self._commands = await load_commands(self.parentWidget(), self._context)
         self._entries = await api.build_index(self._session)
-        self._update_results()
+        self._update_results(keep=self.selected)
+        self._help = await asyncio.to_thread(_load_help_index, self._session.person.role)
+        self._update_results(keep=self.selected)
 
-    def _update_results(self) -> None:
+    def _help_item(self, section: GuideSection) -> PaletteItem:
+        subtitle = "  ·  ".join((section.guide_title, _("Help")))
+        action = partial(request_help, self.parentWidget(), section.topic)
+        return PaletteItem(None, section.title, subtitle, "help", action=action)
+
+    def _update_results(self, keep: PaletteItem | None = None) -> None:
+        """List the results, and select `keep` or else the first."""
         query = self.field.text()
         terms = fold_text(query).split()
         choices = [page for page in self._pages if all(word in fold_text(page.title) for word in terms)]
+        choices += [command for command in self._commands if command.matches(terms)]
         matches = api.find_matches(self._entries, query)
         choices += [to_palette_item(match, self._session.person.role) for match in matches]
-        previous = self.selected
+        if self._help is not None:
+            choices += map(self._help_item, self._help.find(query))
         self.list.clear()
         for choice in choices:
             text = f"{choice.title}   ·   {choice.subtitle}" if choice.subtitle else choice.title
@@ -111,8 +133,7 @@ class PaletteDialog(Dialog):
             item.setData(Qt.ItemDataRole.UserRole, choice)
             item.setToolTip(plain_tooltip(text))
             self.list.addItem(item)
-        routes = [choice.route for choice in choices]
-        self.list.setCurrentRow(routes.index(previous.route) if previous and previous.route in routes else 0)
+        self.list.setCurrentRow(choices.index(keep) if keep in choices else 0)
         self.submit_button.setEnabled(bool(choices))
         summary = ngettext("{n} result", "{n} results", len(choices)).format(n=len(choices))
         if len(matches) == api.MAX_RESULTS:
@@ -121,8 +142,12 @@ class PaletteDialog(Dialog):
 
     async def _open_selected(self) -> None:
         choice = self.selected
-        if choice is not None:
-            self._navigate(choice.route)
+        if choice is None:
+            return
+        if choice.route is not None:
+            self._context.navigate(choice.route)
+        else:
+            self.accepted.connect(lambda: choice.action())  # Its dialog must open after this one has closed.
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Move through the results with the keyboard while the search field has focus."""

@@ -1,46 +1,32 @@
-"""The Settings page, with dialogs for the unlock PIN and for school-wide settings."""
+"""The Settings page, and the dialog that sets an unlock PIN."""
 
 from __future__ import annotations
-
-from collections.abc import Callable
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
 
 from lms_desktop import __version__
-from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices
 from lms_desktop.client.people.appearance import save_appearance
-from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.tutor.languages import describe_safety_languages
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
-from lms_desktop.school import limits
-from lms_desktop.school.audit.retention import RetentionSet, get_retention
-from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
-from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE, MAX_IDLE_MINUTES, SchoolEdit
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
 from lms_desktop.school.people.passphrases import PassphraseChange
 from lms_desktop.school.report_cards.cards import ReportCard
-from lms_desktop.views.audit.erasure import RetentionDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog
-from lms_desktop.views.home_access.settings import AccessSettingsDialog
-from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.passphrase_dialogs import ChangePassphraseDialog, RecoverAutosavesDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
-from lms_desktop.views.shell.terms_dialog import TermsDialog
-from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
     Card,
+    LayoutItem,
     ScrollPage,
     button,
     hbox,
@@ -48,18 +34,14 @@ from lms_desktop.views.widgets.common import (
     named,
     relabel,
     set_visible,
-    vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, secret_field, text_edit
-from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, secret_field
+from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import MasonryLayout
-from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.preferences import SCALE_PERCENTAGES, SCHEMES
-from lms_desktop.wire import added_fields
 
-IDLE_MINUTES = (2, 5, 10, 15, MAX_IDLE_MINUTES)
 MIN_CARD_WIDTH = 440  # pixels, when cards are side by side
 
 
@@ -120,82 +102,80 @@ class SettingsPage(Page):
                 label(_("LMS Desktop {version}").format(version=__version__), selectable=True),
             ),
         )
-        school = button(
-            _("Sch&ool settings ..."),
-            "settings.school",
-            icon_name="edit",
-            on_click=self._edit_school,
-        )
-        set_visible(school, person.role == Role.ADMINISTRATOR)
         check = button(
             _("Check this com&puter ..."),
             "settings.doctor",
             icon_name="search",
             on_click=self._show_diagnostics,
         )
-        self.set_content(
-            ScrollPage(
-                label(_("Settings"), "display"),
-                MasonryLayout(
-                    Card(
-                        label(_("Appearance"), "section"),
-                        form_field(_("&Theme"), self.scheme),
-                        form_field(
-                            _("Display &size"),
-                            self.scale,
-                            _("Your theme and display size follow you to every computer."),
-                        ),
-                        form_field(
-                            _("Lan&guage"),
-                            self.language,
-                            _("Takes effect after you sign out."),
-                        ),
-                        self._review_notice,
-                        gap=12,
-                    ),
-                    Card(
-                        label(_("Security"), "section"),
-                        self._idle_note,
-                        self._unlock_hint,
-                        hbox(self.pin, None),
-                        *(hbox(action, None) for action in self._build_passphrase_buttons()),
-                        gap=12,
-                    ),
-                    *self._build_terms_cards(),
-                    *self._build_access_cards(),
-                    Card(
-                        label(_("Notifications"), "section"),
-                        self.notifications,
-                        label(
-                            _("Notifications never reveal grades or feedback."),
-                            "small",
-                            wrap=True,
-                        ),
-                        gap=8,
-                    ),
-                    Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
-                    *self._build_report_cards(),
-                    self._build_data_card(),
-                    Card(
-                        label(_("This computer"), "section"),
-                        label(
-                            _("Checks the disk, network, clock, versions and backups, and suggests fixes."),
-                            "small",
-                            wrap=True,
-                        ),
-                        hbox(check, None),
-                        gap=8,
-                    ),
-                    Card(
-                        label(_("About"), "section"),
-                        *(_info_row(name, value) for name, value in about),
-                        hbox(school, None),
-                    ),
-                    min_width=MIN_CARD_WIDTH,
-                ),
-                None,
-            )
+        appearance = Card(
+            label(_("Appearance"), "section"),
+            form_field(_("&Theme"), self.scheme),
+            form_field(
+                _("Display &size"),
+                self.scale,
+                _("Your theme and display size follow you to every computer."),
+            ),
+            form_field(
+                _("Lan&guage"),
+                self.language,
+                _("Takes effect after you sign out."),
+            ),
+            self._review_notice,
+            gap=12,
         )
+        cards = [
+            Card(
+                label(_("Security"), "section"),
+                self._idle_note,
+                self._unlock_hint,
+                hbox(self.pin, None),
+                *(hbox(action, None) for action in self._build_passphrase_buttons()),
+                gap=12,
+            ),
+            *self._build_access_cards(),
+            Card(
+                label(_("Notifications"), "section"),
+                self.notifications,
+                label(
+                    _("Notifications never reveal grades or feedback."),
+                    "small",
+                    wrap=True,
+                ),
+                gap=8,
+            ),
+            Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
+            *self._build_report_cards(),
+            self._build_data_card(),
+            Card(
+                label(_("This computer"), "section"),
+                label(
+                    _("Checks the disk, network, clock, versions and backups, and suggests fixes."),
+                    "small",
+                    wrap=True,
+                ),
+                hbox(check, None),
+                gap=8,
+            ),
+            Card(
+                label(_("About"), "section"),
+                *(_info_row(name, value) for name, value in about),
+            ),
+        ]
+        self.set_content(
+            ScrollPage(label(_("Settings"), "display"), *self._arrange(appearance, cards), None, gap=8)
+        )
+
+    def _arrange(self, appearance: Card, other_cards: list[Card]) -> list[LayoutItem]:
+        """Show staff every card. Students see the appearance first, and the rest on request."""
+        if self.session.person.role is not Role.STUDENT:
+            return [MasonryLayout(appearance, *other_cards, min_width=MIN_CARD_WIDTH)]
+        others = wrap_layout(MasonryLayout(*other_cards, min_width=MIN_CARD_WIDTH))
+        others.hide()
+        more = button(_("&More"), "settings.more", icon_name="chevron-down")
+        more.setCheckable(True)
+        more.toggled.connect(others.setVisible)
+        return [appearance, hbox(more, None), others]
 
     def _build_passphrase_buttons(self) -> list[QWidget]:
         if not self.session.supports(PassphraseChange):
@@ -216,21 +196,6 @@ class SettingsPage(Page):
         )
         return [change, recover]
 
-    def _build_terms_cards(self) -> list[Card]:
-        if self.session.person.role is not Role.ADMINISTRATOR or not self.session.supports(TermsSave):
-            return []
-        text = _("Gradebooks and report cards have a total for each term.")
-        edit = button(
-            _("&Define terms ..."),
-            "settings.terms",
-            icon_name="calendar",
-            on_click=lambda: self.tasks.start(self._edit_terms(), key="terms"),
-        )
-        return [Card(label(_("Terms"), "section"), label(text, "small", wrap=True), hbox(edit, None))]
-
-    async def _edit_terms(self) -> None:
-        TermsDialog(self, self.context, await load_terms(self.session, deleted=True)).open()
-
     def _build_report_cards(self) -> list[Card]:
         if not self.session.supports(ReportCard):
             return []
@@ -248,16 +213,7 @@ class SettingsPage(Page):
             icon_name="download",
             on_click=lambda: self.tasks.start(self._export_data(), key="export_data"),
         )
-        card = Card(label(_("Data protection"), "section"), hbox(export, None), gap=8)
-        if role is Role.ADMINISTRATOR and self.session.supports(RetentionSet):
-            retention = button(
-                _("Retention period ..."),
-                "settings.retention",
-                icon_name="calendar",
-                on_click=lambda: self.tasks.start(self._edit_retention(), key="retention"),
-            )
-            card.body.addLayout(hbox(retention, None))
-        return card
+        return Card(label(_("Data protection"), "section"), hbox(export, None), gap=8)
 
     async def _export_data(self) -> None:
         from lms_desktop.client.personal_data.export import list_exportable_students  # rarely needed
@@ -268,10 +224,6 @@ class SettingsPage(Page):
             raise InvalidInputError(_("Only a student's instructors can export their data."))
         DataExportDialog(self, self.context, students).open()
 
-    async def _edit_retention(self) -> None:
-        (retention,) = await self.session.query(get_retention)
-        RetentionDialog(self, self.context, retention.months).open()
-
     def _check_card(self) -> None:
         from lms_desktop.views.report_cards.card_view import CheckCardDialog  # rarely needed
 
@@ -280,17 +232,6 @@ class SettingsPage(Page):
     def _build_access_cards(self) -> list[Card]:
         context = self.context
         person = self.session.person
-        if person.role is Role.ADMINISTRATOR:
-            text = _("Let students work from home, or sign in with their school account.")
-            edit = button(
-                _("&Access settings ..."),
-                "settings.access",
-                icon_name="globe",
-                on_click=lambda: self.tasks.start(self._edit_access(), key="access"),
-            )
-            return [
-                Card(label(_("Home access"), "section"), label(text, "small", wrap=True), hbox(edit, None))
-            ]
         if person.role is not Role.STUDENT:
             return []
         hint = _("See what is due, submit work and read feedback on your phone or Chromebook.")
@@ -311,9 +252,6 @@ class SettingsPage(Page):
             hbox(self._pair, devices, None),
         )
         return [self._home_access]
-
-    async def _edit_access(self) -> None:
-        (await AccessSettingsDialog.load(self, self.context)).open()
 
     def _on_appearance(self) -> None:
         appearance = AppearanceRow(self.scheme.currentData(), self.scale.currentData())
@@ -370,9 +308,6 @@ class SettingsPage(Page):
         self._school.setText(self.session.school)
         self._zone.setText(self.context.zone.replace("_", " "))
 
-    def _edit_school(self) -> None:
-        SchoolSettingsDialog(self, self.context, self._show_school).open()
-
     def _show_diagnostics(self) -> None:
         DiagnosticsDialog(self, self.context).open()
 
@@ -384,143 +319,6 @@ def _info_row(name: str, value: QLabel):
     title = label(name, "muted")
     title.setFixedWidth(120)
     return hbox(title, value, None)
-
-
-def _idle_choice(object_name: str, accessible_name: str, current: int) -> DropDown:
-    box = DropDown(object_name, accessible_name)
-    for minutes in sorted({*IDLE_MINUTES, current}):
-        text = ngettext("After {minutes} minute", "After {minutes} minutes", minutes)
-        box.addItem(text.format(minutes=minutes), minutes)
-    box.setCurrentIndex(box.findData(current))
-    return box
-
-
-class SchoolSettingsDialog(Dialog):
-    """Edits the school's name, time zone, language, PIN policy and safety message."""
-
-    def __init__(self, parent: QWidget, context: PageContext, on_saved: Callable[[], None]) -> None:
-        super().__init__(
-            parent,
-            "school",
-            _("School settings"),
-            _("&Save for everyone"),
-            context.messages,
-            risk="visible",
-            width=900,
-        )
-        self._context = context
-        self._session = context.session
-        self._on_saved = on_saved
-        self.name = named(QLineEdit(context.session.school), "school.name", _("School name"))
-        self.name.setMaxLength(limits.MAX_NAME_LENGTH)
-        self.zone = time_zone_combo("school.zone", _("School time zone"), context.zone)
-        scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
-        self.language = LocaleField("school.locale", context.session.school_locale.tag, hint=scope)
-        self.pins = named(
-            QCheckBox(_("Allow students to unlock with a &PIN")),
-            "school.pins",
-            _("Allow students to unlock with a PIN"),
-        )
-        self.pins.setChecked(context.session.student_pins)
-        self.by_surname = named(
-            QCheckBox(_("Sort people by &last name")), "school.by_surname", _("Sort people by last name")
-        )
-        self.by_surname.setChecked(context.session.sort_by_surname)
-        accessible_name = _("Safety message for students at risk")
-        height = self.fontMetrics().lineSpacing() * 7
-        self.safety_message = text_edit(
-            "school.safety_message", accessible_name, context.session.safety_message, height
-        )
-        self.safety_message.setMaximumHeight(height)
-        self.safety_message.setPlaceholderText(
-            _("Emergency contacts and phone numbers. Leave blank to use the default below.")
-        )
-        self.safety_message.textChanged.connect(self._update_preview)
-        self.preview = SafetyCard("school.safety_preview")
-        self._update_preview()
-        settings = vbox(
-            form_field(_("&Name"), self.name),
-            form_field(
-                _("&Time zone"),
-                self.zone,
-                _("Existing due dates do not move. They are shown in the new time zone."),
-            ),
-            self.language,
-            self._build_idle_fields(),
-            self.by_surname,
-            self.pins,
-            label(
-                _("Each student sets a PIN that works until they sign out. Staff can always use one."),
-                "small",
-                wrap=True,
-            ),
-            self._build_keep_codes_field(),
-            None,
-            gap=12,
-        )
-        safety_column = vbox(
-            form_field(
-                _("Safety &message"),
-                self.safety_message,
-                _(
-                    "Shown when a message to the tutor suggests danger. Detection is incomplete and notifies "
-                    "nobody: it is not a safeguarding system. This text stays in the school's records, so "
-                    "name a role, such as the school nurse, rather than a person."
-                ),
-            ),
-            label(describe_safety_languages(), "small", wrap=True),
-            form_field(_("Preview"), self.preview),
-            None,
-            gap=12,
-        )
-        self.add(hbox(settings, safety_column, gap=32, stretch=1))
-        self.language.setVisible(context.session.supports_locales)
-        self.on_submit = self._save
-        FormAutosave(self, context, "settings")
-
-    def _build_keep_codes_field(self) -> QWidget:
-        session = self._session
-        text = _("Students &keep their invitation as their passphrase")
-        self._keep_codes = check_box("school.keep_codes", text, checked=session.keep_invitation_codes)
-        risk = _(
-            "Whoever prints or finds an invitation could then read that student's work and sign as them. "
-            "This applies to invitations used from now on, and changes no existing passphrase."
-        )
-        field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
-        set_visible(field, session.rules_version >= added_fields(SchoolEdit)["keep_invitation_codes"].version)
-        return field
-
-    def _build_idle_fields(self) -> QWidget:
-        session = self._session
-        students = _("Lock idle students")
-        staff = _("Lock idle staff")
-        self._student_idle = _idle_choice("school.student_idle", students, session.student_idle_minutes)
-        self._staff_idle = _idle_choice("school.staff_idle", staff, session.staff_idle_minutes)
-        fields = wrap_layout(
-            hbox(form_field(students, self._student_idle), form_field(staff, self._staff_idle))
-        )
-        set_visible(fields, session.rules_version >= added_fields(SchoolEdit)["staff_idle_minutes"].version)
-        return fields
-
-    def _update_preview(self) -> None:
-        self.preview.set_text(self.safety_message.toPlainText().strip() or _(DEFAULT_SAFETY_MESSAGE))
-
-    async def _save(self) -> None:
-        if self._keep_codes.isChecked() and not self._session.keep_invitation_codes:
-            await reauthenticate(self, self._context)
-        await edit_school(
-            self._session,
-            name=self.name.text(),
-            zone=self.zone.currentText(),
-            locale=self.language.tag(),
-            student_idle_minutes=self._student_idle.currentData(),
-            staff_idle_minutes=self._staff_idle.currentData(),
-            keep_invitation_codes=self._keep_codes.isChecked(),
-            student_pins=self.pins.isChecked(),
-            sort_by_surname=self.by_surname.isChecked(),
-            safety_message=self.safety_message.toPlainText(),
-        )
-        self._on_saved()
 
 
 class PinDialog(Dialog):

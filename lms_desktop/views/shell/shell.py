@@ -1,4 +1,4 @@
-"""The application shell around every page: navigation, account menu, inbox badge and sync status."""
+"""The application shell around every page: navigation, account menu, badges and sync status."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 
 from PySide6.QtCore import Qt, QTimer, Signal
-from PySide6.QtGui import QAction, QHideEvent, QResizeEvent, QShowEvent
+from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client import inbox as inbox_api
@@ -14,6 +14,7 @@ from lms_desktop.client.attendance import signed_in
 from lms_desktop.client.audit.rejections import count_held_changes, load_author_notices
 from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.checkpoint import LedgerState
+from lms_desktop.client.class_teachers import is_records_keeper
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import set_cluster_clock_offset
@@ -32,6 +33,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, OutboxItem, StatusChanged
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.rollover.course_setup import CourseSetupStatus
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import DeferredDialogs, Page, PageContext, Route, import_page
 from lms_desktop.views.shell.appearance import apply_appearance
@@ -39,7 +41,8 @@ from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.inbox import (
     DesktopNotifier,
-    InboxDialog,
+    StatusHistoryDialog,
+    build_entries,
     route_for_item,
     show_kit_notice,
     show_notice,
@@ -47,7 +50,6 @@ from lms_desktop.views.shell.inbox import (
 from lms_desktop.views.shell.lesson_end import LessonEndWatcher
 from lms_desktop.views.shell.pending_saves import PendingSaves
 from lms_desktop.views.shell.projector import ProjectorCover
-from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
 from lms_desktop.views.shell.transfer_banner import TransferBanner
@@ -62,7 +64,8 @@ from lms_desktop.views.submissions.sync_status import (
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
     FillScrollArea,
-    badge,
+    MenuEntry,
+    add_menu_entries,
     button,
     escape_mnemonics,
     hbox,
@@ -76,7 +79,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
+from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS, request_help
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
@@ -89,9 +92,9 @@ from lms_desktop.views.widgets.view_state import ViewStates, collect_view_states
 LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
 HEADER_HEIGHT = 48
-INBOX_WIDTH = 58
 NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
-MAX_BADGE_COUNT = 99
+INNER_NARROW_WIDTH = 1100  # the same for a page that has a Back button
+HELP_LABEL_WIDTH = 1200  # pixels; in a narrower window the Help button shows only its icon
 CHECKPOINT_DELAY_MS = 30_000
 QUARANTINE_POLL_MS = 60_000
 REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an offline machine
@@ -100,7 +103,7 @@ REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an
 class Shell(QWidget):
     """The window's content while a user is signed in.
 
-    `leave_requested` is emitted with "lock", "switch" or "sign_out". The window puts `conditions` in its
+    `leave_requested` is emitted with "lock" or "sign_out". The window puts `conditions` in its
     status bar.
     """
 
@@ -128,6 +131,7 @@ class Shell(QWidget):
             sign_out=lambda: self.leave_requested.emit("sign_out"),
             refresh_status=self.refresh_status,
             reload_inbox=self._load_inbox,
+            open_inbox_item=self._open_item,
             preferences=preferences,
             run_in_background=self.tasks.start,
             run_save=self.pending_saves.start,
@@ -184,7 +188,11 @@ class Shell(QWidget):
             self, self.tasks, "navigation", self._apply_inbox_changes, intervals.sidebar_debounce_ms
         )
         self.refresh_navigation()
-        self.navigate(Route(NAV_ITEMS[session.person.role][0][0]))
+        self.navigate(self._home)
+
+    @property
+    def _home(self) -> Route:
+        return Route(NAV_ITEMS[self.session.person.role][0][0])
 
     def _repeat(self, action: Callable[[], None], interval_ms: int) -> QTimer:
         timer = QTimer(self, interval=interval_ms)
@@ -202,7 +210,6 @@ class Shell(QWidget):
         shortcut(self, "F5", self.refresh)
         shortcut(self, "F6", self._focus_next_pane)
         shortcut(self, "Ctrl+K", self.show_palette)
-        shortcut(self, "Ctrl+I", self.show_inbox)
         shortcut(self, "?", self.show_shortcuts)
         for number in range(1, 10):
             shortcut(self, f"Ctrl+{number}", lambda number=number: self.sidebar.activate_item(number))
@@ -216,6 +223,8 @@ class Shell(QWidget):
         self.lost_changes = StatusMessage(action=review)
         review = button(_("Review"), "header.held_changes", kind="link", on_click=self._show_held_changes)
         self.held_changes = StatusMessage(action=review)
+        self.course_setup = CourseSetupStatus(self.context, self.tasks)
+        self.course_setup.changed.connect(self._update_conditions)
         self.transfers = TransferBanner(self.session, self.messages)
         self.transfers.changed.connect(self._update_conditions)
         self.lesson_end = LessonEndWatcher(self, self.context, self.pending_saves, self._shows_timed_quiz)
@@ -226,6 +235,7 @@ class Shell(QWidget):
             self.status_banner,
             self.lost_changes,
             self.held_changes,
+            self.course_setup,
             self.transfers,
         )
         self.conditions = wrap_layout(hbox(*self._condition_parts, gap=2))
@@ -261,26 +271,23 @@ class Shell(QWidget):
             icon_name="person",
             accessible_name=_("Account menu for {name}").format(name=person.name),
         )
+        entries: list[MenuEntry] = [
+            ("edited", "file", _("&Edited files ..."), lambda: self.show_edited_files(always=True)),
+            ("history", "history", _("Status history"), self.show_status_history),
+        ]
+        if person.role is not Role.STUDENT:
+            entries += [
+                ("backup", "shield", _("Back up to a &USB stick ..."), self.show_stick_backup),
+                ("lock", "lock", _("&Lock") + "\tCtrl+L", lambda: self.leave_requested.emit("lock")),
+            ]
         menu = named(QMenu(self.account_button), "header.person_menu", _("Account menu"))
-        texts = (_("&Lock"), _("S&witch user"), _("Sign &out"))
-        for text, icon_name, (keys, mode) in zip(
-            texts, ("lock", "switch", "sign-out"), SESSION_SHORTCUTS, strict=True
-        ):
-            action = QAction(icon(icon_name), f"{text}\t{keys}", menu)
-            action.setObjectName(f"header.{mode}")
-            action.triggered.connect(lambda _=False, mode=mode: self.leave_requested.emit(mode))
-            menu.addAction(action)
-        menu.addSeparator()
-        edited = menu.addAction(icon("file"), _("&Edited files ..."))
-        edited.setObjectName("header.edited")
-        edited.triggered.connect(lambda: self.show_edited_files(always=True))
+        add_menu_entries(menu, "header", entries)
         self.account_button.setMenu(menu)
         self._search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
-        self.inbox_badge = badge(0)
-        self.inbox_button = icon_button("inbox", "header.inbox", _("Inbox"), self.show_inbox)
-        self.inbox_button.setFixedWidth(INBOX_WIDTH)
-        self.inbox_button.setProperty("role", "badged")
-        self.inbox_button.setLayout(hbox(None, self.inbox_badge, margins=(0, 0, 4, 0)))
+        self._help = button(
+            _("Help"), "header.help", kind="quiet", icon_name="help", on_click=lambda: request_help(self)
+        )
+        self._help.setToolTip(_("Help (F1)"))
         self._sign_out = button(
             _("Sign out"), "header.leave", kind="quiet", icon_name="sign-out", on_click=self.context.sign_out
         )
@@ -291,7 +298,7 @@ class Shell(QWidget):
             self._title,
             self.status,  # Its width varies, so it takes its space from the title.
             self._search,
-            self.inbox_button,
+            self._help,
             self.account_button,
             self._sign_out,
             margins=(20, 0, 12, 0),
@@ -344,9 +351,21 @@ class Shell(QWidget):
             if self.page is not None:
                 self._show_page(route)
         self._back.hide()
-        for control in (self._search, self.inbox_button):
-            control.setVisible(route is None)
+        self._search.setVisible(route is None)
+        self._help.setVisible(route is None)
         self._fit_sidebar()
+
+    @property
+    def is_in_exam(self) -> bool:
+        """Whether the window is kept on a student's exam."""
+        return self._exam.route is not None
+
+    @property
+    def help_key(self) -> str:
+        """The key of the current page or tab in `PAGE_TOPICS`."""
+        if self.page is not None and self.page.is_loaded:
+            return self.page.help_key or self._route.name
+        return self._route.name
 
     @property
     def is_projecting(self) -> bool:
@@ -360,7 +379,7 @@ class Shell(QWidget):
         text = _("Projector mode: names and grades are hidden. Press F9 to show them.")
         self._projector.set_message("" if self.is_projecting else text)
         self._update_conditions()
-        for control in (self._search, self.inbox_button, self.status):
+        for control in (self._search, self.status):
             control.setEnabled(not self.is_projecting)
         if self.is_projecting:
             self.projection_started.emit()
@@ -380,6 +399,7 @@ class Shell(QWidget):
         self.page = page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
+        self.page.retitled.connect(self._title.set_full_text)
         self.page.rerouted.connect(self._on_rerouted)
         self._route = route
         self._update_title()
@@ -398,6 +418,7 @@ class Shell(QWidget):
             self.refresh_status()
         self._fit_sidebar()
         self.page.refresh()
+        self._show_inbox()
 
     def _on_rerouted(self, route: Route) -> None:
         self._route = route
@@ -422,6 +443,12 @@ class Shell(QWidget):
                 self._menu.setChecked(True)
             self.sidebar.focus_first_item()
 
+    def show_stick_backup(self) -> None:
+        """Open the dialog that backs up the school to a USB stick."""
+        from lms_desktop.views.machines.stick_backup import StickBackupDialog  # not needed at sign-in
+
+        StickBackupDialog(self, self.context).open()
+
     def recover_focus(self) -> bool:
         """Move keyboard focus back to the page if it was lost. Return whether it was."""
         return recover_lost_focus(self.window(), self.page or self)
@@ -429,11 +456,13 @@ class Shell(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
         self.sidebar.fit_width(self.width())
+        relabel(self._help, _("Help") if self.window().width() >= HELP_LABEL_WIDTH else "", _("Help"))
         relabel(self._sign_out, _("Sign out") if self.window().width() >= NARROW_WIDTH else "", _("Sign out"))
         self._fit_sidebar()
 
     def _fit_sidebar(self) -> None:
-        narrow = self.width() < NARROW_WIDTH or (self.page is not None and self.page.needs_full_width)
+        needed = INNER_NARROW_WIDTH if self._history else NARROW_WIDTH
+        narrow = self.width() < needed or (self.page is not None and self.page.needs_full_width)
         shown = (not narrow or self._menu.isChecked()) and self._exam.route is None
         if not shown and self.page is not None and self.sidebar.isAncestorOf(self.focusWidget() or self):
             self.page.setFocus()
@@ -533,7 +562,8 @@ class Shell(QWidget):
         if self._node_status is None:
             self._cover.show_status(await self.session.status())
         courses = await self._change_filter.load_courses()
-        self.sidebar.set_courses(courses)
+        self.sidebar.set_courses([row for row in courses if row.is_listed])
+        self.sidebar.show_transcripts(is_keeper=await is_records_keeper(self.session))
         self._update_title()
         await self.session.wait_for_keys()  # do not notify, sign or store anything before authentication
         if not self._cover.isHidden():
@@ -553,6 +583,7 @@ class Shell(QWidget):
             counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("staff_questions", counts.unanswered, _("unanswered"))
             self.tasks.start(self.context.rewrapper.run())
+            self.course_setup.start()
             await self._count_held_changes()
         await self._count_lost_changes()
         await self._load_status()
@@ -594,15 +625,17 @@ class Shell(QWidget):
             self.inbox = await inbox_api.load_inbox(self.session)
         else:
             self.inbox = await inbox_api.reload_submission_items(self.session, self.inbox, assignments)
-        count = len(self.inbox)
-        self.inbox_badge.setText(str(count) if count <= MAX_BADGE_COUNT else f"{MAX_BADGE_COUNT}+")
-        self.inbox_badge.setVisible(count > 0)
-        unread = ngettext("Inbox, {n} unread", "Inbox, {n} unread", count).format(n=count)
-        self.inbox_button.setAccessibleName(unread if count else _("Inbox"))
-        self.inbox_button.setToolTip(_("{inbox} (Ctrl+I)").format(inbox=self.inbox_button.accessibleName()))
+        self._show_inbox()
         if not self.is_projecting:
             self._notifier.update_items(self.inbox)
         return self.inbox
+
+    def _show_inbox(self) -> None:
+        entries = build_entries(self.inbox, self.session.person.role)
+        count = sum(entry.is_notification for entry in entries)
+        self.sidebar.set_badge(self._home.name, count, _("unread"))
+        if self.page is not None:
+            self.page.set_inbox(entries)
 
     async def _load_status(self) -> None:
         await self.session.checkpoints.check()
@@ -779,16 +812,21 @@ class Shell(QWidget):
         if offline := self._offline_badge():
             return offline
         if self._replica_count:
-            return stored_text(self._replica_count), "success" if self._replica_count > 1 else "warning"
+            return stored_text(self._replica_count), "success"
         return _("All work synced"), "success"
 
-    def show_inbox(self) -> None:
-        """Open the inbox dialog."""
-        if self._exam.route is not None or self.is_projecting:
-            return
-        InboxDialog(
-            self, self.messages, self.session.zone, self.inbox, self._open_item, self._load_inbox
-        ).open()
+    def show_status_history(self) -> None:
+        """List the status bar's earlier messages. They can name students, so a projector never shows them."""
+        if self._exam.route is None and not self.is_projecting:
+            StatusHistoryDialog(self, self.messages, self.session.zone).open()
+
+    async def submit_work(self, route: Route) -> bool:
+        """Open an assignment and submit the work prepared for it. If that fails, its page says why."""
+        if (self._route.name, self._route.key) != (route.name, route.key):
+            self.navigate(route)
+        if self.page is None or self.page.assignment_id != route.key:
+            return False
+        return bool(await self.page.tasks.start(self.page.submit_work()))
 
     def _open_item(self, item: inbox_api.InboxItem) -> None:
         route = route_for_item(item, self.session.person.role)
@@ -796,6 +834,10 @@ class Shell(QWidget):
             self.navigate(route)
         elif item.kind is inbox_api.InboxKind.RECOVERY_KIT:
             show_kit_notice(self, item, self.messages)
+        elif item.kind is inbox_api.InboxKind.YEAR_SETUP:
+            from lms_desktop.views.years.calendar_dialog import open_calendar  # rarely needed
+
+            self.tasks.start(open_calendar(self, self.context))
         elif item.notice is not None:
             show_notice(self, self.session, item.notice, self.messages)
         else:
@@ -806,7 +848,7 @@ class Shell(QWidget):
         self.window().raise_()
         self.window().activateWindow()
         if not self.session.locked:
-            self.show_inbox()
+            self.navigate(self._home)
 
     def _on_status_clicked(self) -> None:
         if self._status_is_edited:
@@ -820,13 +862,16 @@ class Shell(QWidget):
 
     def show_palette(self) -> None:
         """Open the search palette."""
+        from lms_desktop.views.shell.search_commands import PaletteItem  # not needed at sign-in
+        from lms_desktop.views.shell.search_palette import PaletteDialog
+
         if self._exam.route is not None or self.is_projecting:
             return
         pages = [
             PaletteItem(route, text, "", NAV_ICONS.get(route.name, "book"))
             for route, text in self.sidebar.visible_pages()
         ]
-        PaletteDialog(self, self.session, self.messages, pages, self.navigate).open()
+        PaletteDialog(self, self.context, pages).open()
 
     def show_shortcuts(self) -> None:
         """Open the list of keyboard shortcuts, including those of the current page."""

@@ -10,8 +10,8 @@ from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notifier
 
 GLOBAL_SHORTCUTS = (
+    ("F1", N_("Help")),
     ("Ctrl+K", N_("Search")),
-    ("Ctrl+I", N_("Inbox")),
     ("Ctrl+1 ... 9", N_("Go to a sidebar item")),
     ("Alt+Left", N_("Back")),
     (N_("Alt+Enter"), N_("Open the selected student's page (staff)")),
@@ -20,7 +20,6 @@ GLOBAL_SHORTCUTS = (
     ("F9", N_("Hide names and grades (staff)")),
     (N_("Esc"), N_("Dismiss the latest message")),
     ("Ctrl+L", N_("Lock")),
-    ("Ctrl+Shift+L", N_("Switch user")),
     ("Ctrl+Shift+Q", N_("Sign out")),
     ("?", N_("Show keyboard shortcuts")),
 )

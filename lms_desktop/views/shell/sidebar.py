@@ -6,10 +6,11 @@ from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QFontMetrics
-from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QWidget
+from PySide6.QtWidgets import QFrame, QPushButton, QWidget
 
+from lms_desktop.client.courses.years import group_by_year
 from lms_desktop.client.session import Role
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import (
@@ -62,8 +63,7 @@ PAGES = {
     "attempt": ("quizzes.attempts.attempt_page", "AttemptPage"),
     "quiz_review": ("quizzes.attempts.review", "QuizReviewPage"),
     "live": ("workspaces.live_class", "LiveClassPage"),
-    "grades": ("submissions.grades", "GradesPage"),
-    "my_submissions": ("submissions.my_submissions", "SubmissionHistoryPage"),
+    "grades": ("submissions.grades", "MyWorkPage"),
     "grading": ("grading.grading_page", "GradingPage"),
     "unclear_marks": ("quizzes.monitor.unclear_marks", "UnclearMarksPage"),
     "written_answers": ("quizzes.monitor.written_answers", "WrittenAnswersPage"),
@@ -77,15 +77,19 @@ PAGES = {
     "term_grades": ("report_cards.term_grades", "TermGradesPage"),
     "report_cards": ("courses.course_page", "CoursePage"),
     "report_card": ("report_cards.card_view", "OwnCardPage"),
+    "transcripts": ("report_cards.transcripts", "TranscriptsPage"),
     "practice": ("quizzes.attempts.practice", "PracticePage"),
     "ask": ("tutor.tutor_chat", "TutorChatPage"),
     "questions": ("messages.student_messages", "StudentMessagesPage"),
     "staff_questions": ("messages.staff_messages", "StaffMessagesPage"),
     "tutor": ("tutor.tutor_management", "TutorManagementPage"),
     "people": ("people.people", "PeoplePage"),
+    "class_setup": ("class_setup", "ClassSetupPage"),
+    "next_year": ("rollover.page", "NextYearPage"),
     "machines": ("machines.machines", "MachinesPage"),
     "audit": ("audit.audit", "AuditPage"),
     "backup": ("machines.backup", "BackupPage"),
+    "school_settings": ("shell.school_settings", "SchoolSettingsPage"),
     "settings": ("shell.settings", "SettingsPage"),
 }
 ANNOUNCEMENT_ROUTES = {
@@ -97,8 +101,7 @@ ANNOUNCEMENT_ROUTES = {
 NAV_ITEMS = {
     Role.STUDENT: (
         ("student", N_("Dashboard"), "today"),
-        ("grades", N_("Grades"), "grades"),
-        ("my_submissions", N_("My submissions"), "receipt"),
+        ("grades", N_("My work"), "grades"),
         ("questions", N_("Messages"), "question"),
         ("calendar", N_("Calendar"), "calendar"),
     ),
@@ -106,6 +109,7 @@ NAV_ITEMS = {
         ("instructor", N_("Dashboard"), "today"),
         ("staff_questions", N_("Messages"), "question"),
         ("calendar", N_("Calendar"), "calendar"),
+        ("transcripts", N_("Transcripts"), "file"),
     ),
     Role.ADMINISTRATOR: (
         ("administrator", N_("Dashboard"), "today"),
@@ -116,6 +120,8 @@ NAV_ITEMS = {
         ("announcements", N_("Announcements"), "inbox"),
         ("staff_questions", N_("Messages"), "question"),
         ("calendar", N_("Calendar"), "calendar"),
+        ("transcripts", N_("Transcripts"), "file"),
+        ("school_settings", N_("School settings"), "school"),
     ),
 }
 """Each role's sidebar items as (route name, label, icon). The first is the home page."""
@@ -157,6 +163,7 @@ class Sidebar(QFrame):
         if role == Role.ADMINISTRATOR:
             for name in TEACHING_ITEMS:
                 self._items[name, 0].hide()
+        self.show_transcripts(is_keeper=False)
         settings = self._create_item(Route("settings"), _("Settings"), "settings")
         inner = QWidget()
         for part in (*items, self._courses, settings):
@@ -169,10 +176,16 @@ class Sidebar(QFrame):
                 None,
                 settings,
                 gap=2,
-                margins=(12, 14, 12, 12),
+                margins=(8, 14, 8, 12),
             )
         )
-        self.setLayout(vbox(FillScrollArea(inner)))
+        scroll_area = FillScrollArea(inner)
+        self.setLayout(vbox(scroll_area))
+        self._scroll_bar = scroll_area.verticalScrollBar()
+        self._scroll_bar.rangeChanged.connect(self._refit, Qt.ConnectionType.QueuedConnection)
+
+    def _refit(self) -> None:
+        self.fit_width(self.window().width())
 
     def _create_item(self, route: Route, text: str, icon_name: str) -> QPushButton:
         name = f"nav.{route.name}" + (f".{route.key}" if route.key else "")
@@ -185,6 +198,11 @@ class Sidebar(QFrame):
     def set_school_name(self, name: str) -> None:
         self._school.setText(name)
 
+    def show_transcripts(self, *, is_keeper: bool) -> None:
+        """Show the Transcripts item only to the records keeper."""
+        if item := self._items.get(("transcripts", 0)):
+            item.setVisible(is_keeper)
+
     def set_courses(self, courses: Sequence[CourseRow]) -> None:
         """List the user's active courses. Archived ones are reached through "All courses"."""
         if courses == self._listed_courses:
@@ -193,16 +211,12 @@ class Sidebar(QFrame):
         for key in [key for key in self._items if key[0] in ("course", "courses")]:
             del self._items[key]
         clear_layout(self._course_box)
-        if courses or self._role != Role.STUDENT:
-            heading: QLabel = label(_("COURSES"), "eyebrow")
-            heading.setContentsMargins(logical_margins(8, 16, 0, 4))
-            self._course_box.addWidget(heading)
         self._titles.clear()
-        for course in sorted((row for row in courses if not row.archived), key=lambda row: not row.teaches):
-            item = self._create_item(Route("course", course.course), course.content.title, "book")
-            item.setIcon(icon("book", course_role(course.course, course.content.colour)))
-            self._titles[item] = course.content.title
-            self._course_box.addWidget(item)
+        active = [row for row in courses if not row.archived]
+        if classes := [row for row in active if row.is_class_page]:
+            self._add_section(ngettext("CLASS", "CLASSES", len(classes)), classes, "people")
+        if courses or self._role != Role.STUDENT:
+            self._add_section(_("COURSES"), [row for row in active if not row.is_class_page], "book")
         self.fit_width(self.window().width())
         if self._role == Role.ADMINISTRATOR:
             for name in TEACHING_ITEMS:
@@ -211,12 +225,31 @@ class Sidebar(QFrame):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
         self.set_current(self._current)
 
+    def _add_section(self, title: str, courses: Sequence[CourseRow], icon_name: str) -> None:
+        heading = label(title, "eyebrow")
+        heading.setContentsMargins(logical_margins(8, 16, 0, 4))
+        self._course_box.addWidget(heading)
+        groups = group_by_year(sorted(courses, key=lambda row: not row.teaches))
+        for year_name, group in groups.items():
+            if year_name and len(groups) > 1:
+                heading = label(year_name, "eyebrow", wrap=True)
+                heading.setContentsMargins(logical_margins(8, 4, 0, 4))
+                self._course_box.addWidget(heading)
+            for course in group:
+                item = self._create_item(Route("course", course.course), course.content.title, icon_name)
+                item.setIcon(icon(icon_name, course_role(course.course, course.content.colour)))
+                self._titles[item] = course.content.title
+                self._course_box.addWidget(item)
+
     def fit_width(self, window_width: int) -> None:
         """Widen to fit the course titles, up to a fifth of the window, and elide longer ones."""
         metrics = QFontMetrics(strong_font(self.font()))  # the current item is bold
-        needed = max(map(metrics.horizontalAdvance, self._titles.values()), default=0) + TITLE_PADDING
+        padding = TITLE_PADDING
+        if self._scroll_bar.maximum() > 0:
+            padding += self._scroll_bar.sizeHint().width()
+        needed = max(map(metrics.horizontalAdvance, self._titles.values()), default=0) + padding
         self.setFixedWidth(max(MIN_WIDTH, min(needed, window_width // 5, MAX_WIDTH)))
-        available = self.width() - TITLE_PADDING
+        available = self.width() - padding
         for item, title in self._titles.items():
             elided = metrics.elidedText(title, Qt.TextElideMode.ElideRight, available)
             relabel(item, escape_mnemonics(elided), _("Course {title}").format(title=title))

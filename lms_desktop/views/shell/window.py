@@ -30,8 +30,9 @@ from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.widgets.clipboard import clear_clipboard, clear_own_clipboard
-from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
+from lms_desktop.views.widgets.common import EmptyState, button, named, shortcut, vbox
 from lms_desktop.views.widgets.dialogs import (
+    HELP_KEY,
     set_default_folder,
     standard_folder,
     suspend_dialog,
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from lms_desktop.client.session import Person, Session
     from lms_desktop.client.signin import FirstSignIn
     from lms_desktop.system.os_account import OsAccount
+    from lms_desktop.views.screen.page import Route
     from lms_desktop.views.shell.school_sign_in import SchoolSignIn
     from lms_desktop.views.shell.shell import Shell
 
@@ -142,6 +144,7 @@ class AppWindow(QWidget):
         self._school_sign_in: SchoolSignIn | None = None
         if not has_school:
             self.show_view(EmptyState("clock", _("Starting ...")))
+        shortcut(self, HELP_KEY, lambda: self.show_help(self))
         theme.apply_to(self)
 
     def _build_status_bar(self) -> StatusBar:
@@ -217,6 +220,30 @@ class AppWindow(QWidget):
         if old is not None and old not in (view, self.sign_in_view, self.shell):
             self._stack.removeWidget(old)
             old.deleteLater()
+
+    def show_help(self, over: QWidget, topic: str = "") -> None:
+        """Open Help over this window or one of its dialogs, by default at the topic that explains it.
+
+        There is no Help during an exam, because the guides have worked examples and can link to the web.
+        """
+        from lms_desktop.views.help.dialog import HelpDialog
+
+        if self.shell is not None and self.shell.is_in_exam:
+            self.messages.warning(_("Help is not available during an exam. Ask your instructor."))
+        elif not any(dialog.isVisible() for dialog in self.findChildren(HelpDialog)):
+            HelpDialog(over, self.messages, topic or self._find_help_topic(over)).open()
+
+    def _find_help_topic(self, window: QWidget) -> str:
+        from lms_desktop.views.help import topics
+
+        while window is not self:
+            if window.objectName() in topics.DIALOG_TOPICS:
+                return topics.DIALOG_TOPICS[window.objectName()]
+            window = window.parentWidget().window()
+        view = self._stack.currentWidget()
+        if view is self.shell:
+            return topics.page_topic(self.shell.help_key, self.session.person.role)
+        return topics.SIGNED_OUT_TOPICS.get(getattr(view, "help_key", ""), topics.CONTENTS)
 
     # Before sign-in
 
@@ -570,8 +597,8 @@ class AppWindow(QWidget):
         return time.time() - self.copy_watcher.last_save if idle is None else idle
 
     def leave(self, mode: str) -> None:
-        """Lock, switch user or sign out; `mode` is "lock", "switch" or "sign_out"."""
-        {"lock": self.lock, "switch": self.switch_user, "sign_out": self.sign_out}[mode]()
+        """Lock or sign out; `mode` is "lock" or "sign_out"."""
+        {"lock": self.lock, "sign_out": self.sign_out}[mode]()
 
     def toggle_projector(self) -> None:
         """Hide or show names and grades, if a staff member is signed in."""
@@ -723,9 +750,26 @@ class AppWindow(QWidget):
 
     def sign_out(self) -> None:
         """Wipe the keys and show the sign-in form. The outbox keeps syncing."""
-        self.tasks.start(self._confirm_leave(_("Sign &out anyway"), self._sign_out), key="leave")
+        self.tasks.start(self._confirm_sign_out(), key="leave")
 
-    async def _confirm_leave(self, action: str, leave: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    async def _confirm_sign_out(self, message: str = "") -> None:
+        await self._confirm_leave(
+            _("Sign &out anyway"), lambda: self._sign_out(message), offers_submission=True
+        )
+
+    async def _submit_and_sign_out(self, shell: Shell, route: Route) -> None:
+        from lms_desktop.views.submissions.sync_status import list_pending_items
+
+        if not await shell.submit_work(route):
+            self.messages.warning(_("Nothing was submitted, and you are still signed in. Check your work."))
+        elif all(item.accepted for item in await list_pending_items(shell.session)):
+            await self._confirm_sign_out(_("Your work was submitted."))
+        else:
+            await self._confirm_sign_out(_("Not synced yet. Keep this computer on."))
+
+    async def _confirm_leave(
+        self, action: str, leave: Callable[[], Coroutine[Any, Any, None]], *, offers_submission: bool = False
+    ) -> None:
         """Leave, after a confirmation if there is unsubmitted work or a file is still open."""
         from lms_desktop.views.shell.local_work import ReminderDialog, load_reminders
 
@@ -741,6 +785,12 @@ class AppWindow(QWidget):
                 self.show_view(shell)
                 self._idle_timer.restart()
                 dialog = ReminderDialog(self, shell.context, pending, action)
+                route = pending.route_to_submit(shell.page.assignment_id if shell.page else None)
+                if offers_submission and route is not None:
+                    dialog.offer_submission(
+                        route.title,
+                        lambda: self.tasks.start(self._submit_and_sign_out(shell, route), key="leave"),
+                    )
                 dialog.accepted.connect(lambda: self.tasks.start(leave(), key="leave"))
                 dialog.rejected.connect(
                     lambda: None if was_suspended(dialog) else shell.context.deferred_dialogs.mark_present()
@@ -749,9 +799,9 @@ class AppWindow(QWidget):
                 return
         await leave()
 
-    async def _sign_out(self) -> None:
+    async def _sign_out(self, message: str) -> None:
         if await self._wait_for_saves():
-            await self._end_session()
+            await self._end_session(message)
 
     async def _end_session(self, message: str = "") -> None:
         self._close_dialogs()

@@ -38,6 +38,7 @@ class RecoveryKitDialog(Dialog):
         self._typed = RecoveryKeyEdit("kit.typed")
         self._typed.setPlaceholderText("")
         self._typed.textChanged.connect(lambda text: key.setVisible(not text))
+        self._typed.textEdited.connect(lambda _text: self._accept_if_copied())
         self._print_button = button(
             _("&Print ..."),
             "kit.print",
@@ -55,6 +56,7 @@ class RecoveryKitDialog(Dialog):
             "If you printed or saved the key, its last two groups are enough. If you wrote it down, type all "
             "of it. The key above is hidden while you type."
         )
+        hint += " " + _("Set-up continues as soon as it matches.")
         self.add(
             label(advice, wrap=True),
             reserve_space(key),
@@ -90,8 +92,15 @@ class RecoveryKitDialog(Dialog):
             text = _("Saved to {path}. Print the file, then delete it.").format(path=file)
             self.error_banner.set_message(text, "warning")
 
+    def _is_copied(self) -> bool:
+        return is_end_of_key(self._typed.text(), self._kit, groups=self._groups_to_check)
+
+    def _accept_if_copied(self) -> None:
+        if self._is_copied():
+            self.submit_button.click()
+
     async def _check_copy(self) -> None:
-        if not is_end_of_key(self._typed.text(), self._kit, groups=self._groups_to_check):
+        if not self._is_copied():
             self._typed.setFocus()
             raise InvalidInputError(
                 _("What you typed is incomplete or does not match the recovery key."),

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from PySide6.QtCore import Signal
+from PySide6.QtGui import QShowEvent
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
@@ -39,6 +40,7 @@ class RestoreView(QWidget):
     `show_progress`, `on_finished` and `show_error`.
     """
 
+    opened = Signal()
     folder_selected = Signal(object)  # Path of the backup folder
     restore_requested = Signal(object)  # RestoreFormData
     stop_requested = Signal()
@@ -118,6 +120,11 @@ class RestoreView(QWidget):
         )
         self.setLayout(vbox(card))
         self._update_selection()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        super().showEvent(event)
+        if not self._backups:
+            self.opened.emit()
 
     def show_backups(self, folder: Path, backups: tuple[AvailableBackup, ...]) -> None:
         """List the backups found in `folder`, or show an error if there are none."""

@@ -27,7 +27,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, secret_field
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link, secret_field
 from lms_desktop.views.widgets.fields import PlainDigitsValidator, passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
@@ -130,6 +130,7 @@ class SignInView(QWidget):
     back_to_locked = Signal()
     school_account_chosen = Signal()
     language_chosen = Signal(str)
+    help_key = "sign_in"
 
     def __init__(self) -> None:
         super().__init__()
@@ -232,7 +233,7 @@ class SignInView(QWidget):
             4,
             self.school_account,
             self._forms,
-            hbox(None, self._locked, self._language, None),
+            hbox(None, self._locked, self._language, help_link(self, "signin.help"), None),
             self.problem,
             self.connection_warning,
             gap=12,
@@ -340,6 +341,7 @@ class PassphraseView(QWidget):
     """Shows a newly generated passphrase once, and asks the user to write it down."""
 
     confirmed = Signal()
+    help_key = "sign_in"
 
     def __init__(
         self, name: str, username: str, passphrase: str, *, note: str = "", is_printed: bool = False
@@ -424,6 +426,7 @@ class LockView(QWidget):
 
     unlock_requested = Signal(str)
     switch_user_requested = Signal()
+    help_key = "lock"
 
     def __init__(self, person: Person, *, has_pin: bool) -> None:
         super().__init__()
@@ -453,6 +456,7 @@ class LockView(QWidget):
                 button(
                     _("&Switch user"), "lock.switch", kind="link", on_click=self.switch_user_requested.emit
                 ),
+                help_link(self, "lock.help"),
                 None,
             ),
             self.problem,

@@ -9,6 +9,7 @@ from PySide6.QtCore import QProcess, QTimer, Signal
 from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.roster.matching import username_stem
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.signin.restore import RestoreView
@@ -24,7 +25,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, secret_field
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link, secret_field
 from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
@@ -53,6 +54,11 @@ class WelcomeView(QWidget):
         self._pages.addWidget(CentredPage(self.restore_view, width=560))
         self.setLayout(vbox(self._pages))
         shortcut(self, "Esc", self._leave_page)
+
+    @property
+    def help_key(self) -> str:
+        """The current page's key in `SIGNED_OUT_TOPICS`."""
+        return ("welcome", "welcome.create", "welcome.join", "welcome.restore")[self._pages.currentIndex()]
 
     def _build_menu_page(self, machine: str) -> QWidget:
         def tile(name: str, icon_name: str, title: str, text: str, on_click: Callable[[], None]) -> RowButton:
@@ -85,18 +91,18 @@ class WelcomeView(QWidget):
             ),
             8,
             tile(
-                "welcome.join",
-                "join",
-                _("Join a school"),
-                _("Use the provisioning file from your IT team. This is the most common option."),
-                lambda: self.show_page(2),
-            ),
-            tile(
                 "welcome.create",
                 "school",
                 _("Create a school"),
-                _("Set up a new school on this computer and become its administrator."),
+                _("Start here to set up your class. One computer is enough."),
                 lambda: self.show_page(1),
+            ),
+            tile(
+                "welcome.join",
+                "join",
+                _("Join a school"),
+                _("Add this computer to a school that already uses LMS Desktop."),
+                lambda: self.show_page(2),
             ),
             tile(
                 "welcome.restore",
@@ -106,7 +112,12 @@ class WelcomeView(QWidget):
                 lambda: self.show_page(3),
             ),
             self._demo,
-            hbox(None, language_button("welcome.language", self.language_chosen.emit), None),
+            hbox(
+                None,
+                language_button("welcome.language", self.language_chosen.emit),
+                help_link(self, "welcome.help"),
+                None,
+            ),
             self._demo_banner,
             gap=12,
             padding=32,
@@ -120,6 +131,7 @@ class WelcomeView(QWidget):
         self.zone.currentIndexChanged.connect(self._suggest_locale)
         self.name = named(QLineEdit(), "welcome.name", _("Your name"))
         self.username = named(QLineEdit(), "welcome.username", _("Your username"))
+        self.name.textEdited.connect(self._suggest_username)
         self.create_problem = FormErrorBanner(self)
         self.create_button = button(
             _("C&reate school ..."),
@@ -132,8 +144,8 @@ class WelcomeView(QWidget):
             label(_("Create a school"), "title"),
             label(
                 _(
-                    "Next, you will get a recovery kit to print and store securely. It restores access to "
-                    "courses if their instructors lose their passphrases."
+                    "Next, you will get a recovery kit to print and store securely. You need it to restore a "
+                    "backup, or if you lose your passphrase."
                 ),
                 "muted",
                 wrap=True,
@@ -158,7 +170,7 @@ class WelcomeView(QWidget):
     def _build_join_page(self, machine: str) -> QWidget:
         self.join_problem = FormErrorBanner(self)
         self.drop = DropZone(
-            "welcome.file", _("Drop the provisioning file here"), name_filter=_("Provisioning files (*.json)")
+            "welcome.file", _("Drop the file here"), name_filter=_("Provisioning files (*.json)")
         )
         self.drop.dropped.connect(self._join)
         self._join_state = label("", "muted", wrap=True)
@@ -166,8 +178,8 @@ class WelcomeView(QWidget):
             label(_("Join a school"), "title"),
             label(
                 _(
-                    "A provisioning file lets {machine} register with the school. It is valid for a "
-                    "limited time."
+                    "On one of the school's computers, an administrator chooses Add a computer and saves a "
+                    "file. Open that file here to add {machine}."
                 ).format(machine=machine),
                 "muted",
                 wrap=True,
@@ -227,6 +239,12 @@ class WelcomeView(QWidget):
         if self.language.box.currentData() == self._suggested.tag:
             self._suggested = suggest_locale(self.zone.itemText(zone_index))
             self.language.set_tag(self._suggested.tag)
+
+    def _suggest_username(self, name: str) -> None:
+        """Fill in a username until the user edits it. It is selected, so that typing replaces it."""
+        if not self.username.isModified():
+            self.username.setText(username_stem(name))
+            self.username.selectAll()
 
     def _submit_create_form(self) -> None:
         for edit, description in (

@@ -127,10 +127,9 @@ class AttentionSection(QObject):
         return list_row(
             f"dashboard.attention.{entry.student}",
             entry.name,
-            "\n".join(reasons),
+            "; ".join(reasons),
             leading=IconLabel(STUDENT_ICON, "accent", 20),
             accessible_name=". ".join((entry.name, *reasons)),
-            wrap=True,
             on_click=partial(open_student, self._page.context, entry.student, entry.name),
         )
 

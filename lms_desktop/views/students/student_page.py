@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QLayout, QWidget
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import COUNTED_MARKS, AttendanceSummary, mark_label
 from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
-from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_result, format_total
 from lms_desktop.client.gradebook.terms import term_name
 from lms_desktop.client.messages.threads import ThreadSummary
 from lms_desktop.client.students.attention import ATTENTION_CHANGES
@@ -215,7 +215,6 @@ class StudentPage(Page):
             " ".join(replace_tex(thread.text).split()) or thread.error,
             f"{thread.course_title}  ·  {age}",
             trailing=(pill(*status_badge(thread)),),
-            wrap=True,
             on_click=partial(self.context.navigate, route),
         )
 
@@ -230,7 +229,7 @@ def _build_totals(standing: CourseStanding, zone: str) -> list[QWidget]:
     ]
     if started:  # During the holidays, the term that has just ended is of interest.
         term, total = started[-1]
-        figures.append(_build_figure(term_name(book.terms, term), format_total(book.scheme, total.percent)))
+        figures.append(_build_figure(term_name(book.terms, term), format_result(book.scheme, total)))
     if standing.is_current:
         figures.append(_build_figure(_("Missing"), str(len(standing.missing))))
     return figures

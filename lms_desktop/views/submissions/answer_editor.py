@@ -1,9 +1,9 @@
-"""The editor for assignments that ask for a typed answer."""
+"""The editor in which a student types an answer."""
 
 from collections.abc import Callable
 
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QTextCursor
+from PySide6.QtGui import QShowEvent, QTextCursor
 from PySide6.QtWidgets import QLabel, QPlainTextEdit, QWidget
 from shiboken6 import isValid
 
@@ -16,7 +16,9 @@ from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox
 from lms_desktop.views.widgets.direction import PlainTextEdit
 
-MIN_EDITOR_HEIGHT = 400
+MIN_EDITOR_HEIGHT = 220
+MAX_EDITOR_HEIGHT = 400
+SURROUNDING_HEIGHT = 280  # pixels of the window that the headings and the status bar take
 
 
 class AnswerSync(QWidget):
@@ -103,7 +105,6 @@ class TypedAnswerEditor(QWidget):
         self._context = context
         self.text = named(PlainTextEdit(), "submission.answer", _("Your answer"))
         self.text.setPlaceholderText(_("Type your answer here"))
-        self.setMinimumHeight(MIN_EDITOR_HEIGHT)
         self._sync = AnswerSync(self.text, context, assignment)
         self._words = label("", "muted")
         self.text.textChanged.connect(self._count_words)
@@ -115,15 +116,20 @@ class TypedAnswerEditor(QWidget):
         shortcut(self.text, "Esc", self.submit_button.setFocus, inside=True)
         self._submitter = submitter_label(context)
         footer = hbox(
-            self._words,
-            label(_("Esc leaves the box."), "small"),
+            vbox(self._words, label(_("Esc leaves the box."), "small"), gap=0),
             self._submitter,
             self.submit_button,
-            stretch=2,
+            stretch=1,
         )
         self.banner = self._sync.banner
         """Warns of a problem with the autosave. The owner lays it out."""
         self.setLayout(vbox(self.text, self._sync, footer, gap=8, stretch=0))
+
+    def showEvent(self, event: QShowEvent) -> None:
+        """Take as much height as leaves the Submit button in view."""
+        super().showEvent(event)
+        available = self.window().height() - SURROUNDING_HEIGHT
+        self.setFixedHeight(max(MIN_EDITOR_HEIGHT, min(available, MAX_EDITOR_HEIGHT)))
 
     def open(self, latest: SubmissionRow | None) -> None:
         """Show the autosave, or start from the `latest` submission if there is none."""

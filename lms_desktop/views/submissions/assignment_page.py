@@ -35,6 +35,7 @@ from lms_desktop.client.submissions.labels import (
     resubmission_notice,
     version_notice,
 )
+from lms_desktop.client.submissions.partners import load_own_partners
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     ReleasedGrade,
@@ -52,6 +53,7 @@ from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
 from lms_desktop.views.submissions.own_script import load_script_card
+from lms_desktop.views.submissions.partners_card import PartnersCard
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
@@ -137,6 +139,7 @@ class AssignmentPage(Page):
         self._rubric = wrap_layout(vbox(gap=16))
         self.submit_panel = SubmitPanel(self, self._assignment)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
+        self._partners = PartnersCard(self, self._assignment)
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
         self.discussion: DiscussionPanel | None = None
         self._requested_post = route.item or 0
@@ -150,14 +153,15 @@ class AssignmentPage(Page):
             self._claims_banner,
             self._exemption_banner,
             self._extension_banner,
+            self._late_policy_banner,
         )
         task = vbox(self._instructions, self._rubric, gap=16)
         self._work = work = vbox(
             self._grade,
             self.quiz_panel,
             self.submit_panel.receipt,
+            self._partners,
             self.submit_panel,
-            self._late_policy_banner,
             self._versions,
             self._closing,
             gap=12,
@@ -187,6 +191,12 @@ class AssignmentPage(Page):
     @property
     def content_course(self) -> int | None:
         return None if self._details is None else self._details.row.course
+
+    @property
+    def help_key(self) -> str:
+        if self.discussion is not None:
+            return "assignment.discussion"
+        return "assignment.quiz" if self.quiz_panel.isVisible() else ""
 
     async def load(self) -> None:
         """Load the assignment and mark its grade as read."""
@@ -248,6 +258,7 @@ class AssignmentPage(Page):
         elif self.session.person.role is Role.STUDENT and details.row.content.kind.has_posts:
             await self._load_discussion()
         elif self.session.person.role is Role.STUDENT:
+            self._partners.show_partners(await load_own_partners(self.session, details))
             await self.workspace_panel.load(details)
         self.refresh_after(details.deadline.status.availability.transitions)
 
@@ -387,6 +398,9 @@ class AssignmentPage(Page):
         self._status_pill.setHidden(
             shown and self._details is not None and self._details.current_version is not None
         )
+
+    async def submit_work(self) -> bool:
+        return await self.submit_panel.submit_prepared_work()
 
     def on_files_edited(self) -> None:
         """Offer externally edited files for submission."""

@@ -9,9 +9,9 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.file_requirements import (
     format_hints,
     format_requirements,
-    matches_requirements,
 )
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.submissions.typed_answers import accepts_typed_answer
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.widgets.common import (
     attach_menu,
@@ -27,8 +27,6 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.icons import icon
-
-SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
 
 
 class FilePicker(QWidget):
@@ -48,9 +46,7 @@ class FilePicker(QWidget):
         restyle(self.drop_zone.choose, kind="primary")
         self.drop_zone.choose.setIcon(icon("file", "on_accent"))
         self.drop_zone.dropped_many.connect(on_chosen)
-        self._text_button = button(
-            _("&Type or paste text ..."), "submission.text", kind="link", on_click=on_type
-        )
+        self._text_button = button(_("&Type or paste text"), "submission.text", kind="link", on_click=on_type)
         self._required_label = label("", "strong", wrap=True)
         self._hint_label = label("", "small", wrap=True)
         choose = partial(choose_folder, self, _("Choose a folder"), lambda path: on_chosen((path,)))
@@ -93,9 +89,5 @@ class FilePicker(QWidget):
         self._hint_label.setText(format_hints(content.required_files) if content.required_files else "")
         self._hint_label.setVisible(bool(self._hint_label.text()))
         self._previous.setVisible(bool(details.versions))
-        relabel(
-            self._text_button, _("Open your &typed answer ...") if has_text else _("&Type or paste text ...")
-        )
-        self._text_button.setVisible(
-            has_text or matches_requirements(content.required_files, SAMPLE_PDF_NAME)
-        )
+        relabel(self._text_button, _("Open your &typed answer") if has_text else _("&Type or paste text"))
+        self._text_button.setVisible(has_text or accepts_typed_answer(content))

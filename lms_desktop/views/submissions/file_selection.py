@@ -20,13 +20,14 @@ from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
+from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
-from lms_desktop.client.submissions.typed_answers import prepare_typed_answer
+from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, prepare_typed_answer
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.file_picker import FilePicker
-from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
+from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog
 from lms_desktop.views.submissions.selection_dialogs import ExcludedDialog, PlacementDialog
 from lms_desktop.views.submissions.selection_review import SelectionReview
 from lms_desktop.views.widgets.common import button, escape_mnemonics, hbox, named, vbox, wrap_layout
@@ -48,6 +49,7 @@ class FileSelection(QWidget):
     """
 
     selected = Signal()
+    typing_requested = Signal()
     cleared = Signal()
     checking_changed = Signal()
 
@@ -63,10 +65,11 @@ class FileSelection(QWidget):
         self._unchecked: Sequence[Path] = ()
         self._temp_folders: list[Path] = []  # Files generated only for this submission.
         self._typed_file: Path | None = None  # The file generated from typed text.
+        self._typed_digest = b""
         self._check_task: asyncio.Task[None] | None = None
         self.error_banner = self._build_error_banner(form)
         self.picker = FilePicker(
-            self.add_files, self._open_text_entry, lambda: self._start_check(self._show_previous())
+            self.add_files, self.typing_requested.emit, lambda: self._start_check(self._show_previous())
         )
         self.review = review = SelectionReview(context)
         review.edited.connect(self.show_selection)
@@ -104,16 +107,27 @@ class FileSelection(QWidget):
             and not prepared.is_unchanged
         )
 
+    @property
+    def has_outdated_text(self) -> bool:
+        """Whether a file was made from the typed answer before it was continued on another computer."""
+        if self.prepared is None or not self._includes_text(self.prepared):
+            return False
+        return bool(self._answer.text) and self._answer.digest != self._typed_digest
+
+    @property
+    def _answer(self) -> TypedAnswer:
+        return self.context.workspaces.typed_answer(self._assignment).answer
+
+    def _includes_text(self, prepared: api.PreparedSubmission) -> bool:
+        return self._typed_file in [entry.path for entry in prepared.files]
+
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Show the requirements. The first call restores an earlier selection."""
         if self._details is None:
             self.tasks.start(self._restore(), key="restore", on_error=self.show_error)
-            if details.row.revision != details.row.assignment:
-                self.tasks.start(self._find_typed_answer())
         self._details = details
         self.refresh_edited_files()
-        has_text = bool(self.context.workspaces.typed_answer(self._assignment).answer.text)
-        self.picker.show_assignment(details, has_text=has_text)
+        self.picker.show_assignment(details, has_text=bool(self._answer.text))
 
     def show_selection(self, prepared: api.PreparedSubmission, *, restored: bool = False) -> None:
         """Show the files, and save the selection unless it was `restored`."""
@@ -132,8 +146,8 @@ class FileSelection(QWidget):
         self.cleared.emit()
         self.picker.drop_zone.choose.setFocus()
 
-    async def mark_submitted(self, prepared: api.PreparedSubmission) -> bool:
-        """Clear the selection once it is submitted, and return whether it included the typed answer.
+    async def mark_submitted(self, prepared: api.PreparedSubmission) -> bytes:
+        """Clear the selection once it is submitted, and return the digest of its typed answer, or b"".
 
         This also works after the page has closed.
         """
@@ -142,7 +156,7 @@ class FileSelection(QWidget):
         contents = [(chosen.path, chosen.file.sha256) for chosen in prepared.files]
         await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
         await self._save_selection(None)
-        return self._typed_file in [entry.path for entry in prepared.files]
+        return self._typed_digest if self._includes_text(prepared) else b""
 
     def _set_prepared(self, prepared: api.PreparedSubmission | None) -> None:
         self.prepared = prepared
@@ -152,21 +166,29 @@ class FileSelection(QWidget):
             self.picker.setVisible(prepared is None)
             self.review.setVisible(prepared is not None)
 
-    async def select_text(self, text: str) -> None:
-        """Select a typed answer as a text file."""
+    async def prepare_text(self, text: str) -> api.PreparedSubmission:
+        """Turn a typed answer into a text file. An assignment that takes files keeps the previous ones."""
+        self._typed_digest = self._answer.digest
         folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
         self._temp_folders.append(folder)
         prepared = await prepare_typed_answer(
             self.session, assignment=self._assignment, text=text, folder=folder
         )
-        self._typed_file = prepared.files[0].path
-        self.show_selection(prepared, restored=True)  # visible only if saving fails
+        self._typed_file = folder / ANSWER_FILE_NAME
+        if self._details is not None and self._details.row.content.kind.takes_files:
+            prepared = await self._with_previous(prepared)
+            self._end_check()
+        return prepared
 
-    async def _find_typed_answer(self) -> None:
-        """Offer what the student typed before the assignment was edited to ask for files."""
-        if self._details and self._details.row.content.kind.takes_files:
-            await self.context.workspaces.typed_answer(self._assignment).load()
-            self.show_assignment(self._details)
+    async def add_text_as_pdf(self, text: str) -> None:
+        """Convert a typed answer to a PDF, and start to add that to the selection."""
+        check_answer(text)
+        self._typed_digest = self._answer.digest
+        pdf = await pdf_conversion.convert_to_pdf(
+            text, name=self._pdf_title(), folder=self.session.private_dir
+        )
+        self._typed_file = pdf.path
+        self._add_generated_pdf(pdf)
 
     async def _restore(self) -> None:
         """Show the files that were chosen earlier, as they are now."""
@@ -194,6 +216,7 @@ class FileSelection(QWidget):
             self.show_error(error)
         if self.prepared is None and not self.is_locked:
             self._typed_file = Path(os.fsdecode(selection.typed)) if selection.typed else None
+            self._typed_digest = selection.typed_digest
             self.show_selection(prepared, restored=True)
 
     async def _save_selection(
@@ -210,6 +233,7 @@ class FileSelection(QWidget):
                 tuple(map(os.fsencode, unchecked)),
                 unsubmitted.pack_excluded(prepared.excluded if prepared else ()),
                 prepared.folders if prepared else (),
+                self._typed_digest,
             )
             await unsubmitted.save_selection(self.session, self._assignment, selection)
         self.context.refresh_status()
@@ -355,11 +379,6 @@ class FileSelection(QWidget):
             paths = [entry.path for entry in self.prepared.files]
             CombineFilesDialog(self, self.context, paths, self._pdf_title(), self._add_generated_pdf).open()
 
-    def _open_text_entry(self) -> None:
-        TextEntryDialog(
-            self, self.context, self._pdf_title(), self._assignment, self._latest_version, self._add_typed_pdf
-        ).open()
-
     @property
     def _latest_version(self) -> int:
         return max((row.number for row in self._details.versions), default=0) if self._details else 0
@@ -377,10 +396,6 @@ class FileSelection(QWidget):
                 hint=_("They appear as empty boxes. Preview the PDF before you submit."),
             )
         self.add_files((pdf.path,))
-
-    def _add_typed_pdf(self, pdf: pdf_conversion.ConvertedPdf) -> None:
-        self._typed_file = pdf.path
-        self._add_generated_pdf(pdf)
 
     def _remove_temp_folders(self) -> None:
         folders = self._temp_folders

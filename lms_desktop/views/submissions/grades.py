@@ -1,9 +1,12 @@
-"""The student's Grades page: assignments, feedback, grade history and course totals."""
+"""The student's My work page: assignments with their grades and receipts, and course totals."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from pathlib import Path
+
+from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.grading import own_grades as api
@@ -11,12 +14,18 @@ from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_
 from lms_desktop.client.grading.own_grades import format_score, status_badge
 from lms_desktop.client.report_cards.own_cards import OwnCard, load_own_cards
 from lms_desktop.client.submissions.labels import assignment_badge
+from lms_desktop.client.submissions.my_submissions import (
+    SubmissionEntry,
+    SubmissionHistory,
+    export_history_csv,
+    load_submission_history,
+)
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     load_assignment_details,
     mark_grade_seen,
 )
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.grade_changes.change_history import history_card
@@ -24,8 +33,10 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
 from lms_desktop.views.submissions.rubric_card import rubric_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
+from lms_desktop.views.submissions.version_panel import VersionPanel
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
+    Banner,
     Card,
     MenuEntry,
     ScrollPage,
@@ -33,6 +44,7 @@ from lms_desktop.views.widgets.common import (
     clear_layout,
     escape_mnemonics,
     hbox,
+    icon_button,
     label,
     list_row,
     make_splitter,
@@ -40,25 +52,40 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.dialogs import choose_save_path
+from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_TOTALS_HEIGHT = 220
-MIN_SIDE_PANEL_WIDTH = 320
+COURSE_COLUMN = 1
+MIN_WIDTH_WITH_COURSE_COLUMN = 1000
+MIN_SIDE_PANEL_WIDTH = 360
 MAX_SIDE_PANEL_WIDTH = 480
 
 
-class GradesPage(Page):
-    """Lists the signed-in student's assignments and released grades."""
+class MyWorkPage(Page):
+    """Lists the signed-in student's assignments, beside the grade and submissions of the selected one."""
 
-    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS
+    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.COURSES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._files = FileActions(self, context, self.tasks)
         self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
+        self._outbox_banner = Banner("", "warning")
+        self._entries: Sequence[api.StudentGradeEntry] = ()
+        self._submissions: Sequence[SubmissionEntry] = ()
+        self._versions = VersionPanel(self, self._files)
+        self.course = DropDown("grades.course", _("Filter by course"))
+        self.course.addItem(_("All courses"), None)
+        self.course.elide_to(14)
+        self.course.currentIndexChanged.connect(self._filter)
+        export = icon_button(
+            "table", "grades.export", _("Export the list of my submissions"), self._choose_export_path
+        )
         self.table: Table[api.StudentGradeEntry] = Table(
             "grades.list",
-            _("My grades"),
+            _("My work"),
             [
                 Column(_("Assignment"), lambda item: item.title, strong=True),
                 Column(_("Course"), lambda item: item.course_title, 170, muted=True),
@@ -80,30 +107,79 @@ class GradesPage(Page):
         self._totals.hide()
         side = ScrollPage(padding=0, gap=14)
         side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
-        side.body.addLayout(self._detail)
+        side.body.addWidget(wrap_layout(self._detail))  # keeps its widgets first in the tab order
+        side.body.addWidget(self._versions)
         side.body.addStretch(1)
         side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
-        panes = (wrap_layout(vbox(self.table, self._rewrap_banner, self._totals, gap=14, stretch=0)), side)
-        splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
+        panes = (
+            wrap_layout(
+                vbox(
+                    self.table,
+                    self._rewrap_banner,
+                    self._outbox_banner,
+                    self._versions.error_banner,
+                    self._totals,
+                    gap=14,
+                    stretch=0,
+                )
+            ),
+            side,
+        )
+        splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 360], gap=16)
         self._cards = hbox()
         self._shown_cards: Sequence[OwnCard] = []
         content = wrap_layout(
             vbox(
-                hbox(label(_("Grades"), "display"), None, self._cards),
+                hbox(label(_("My work"), "display"), None, self.course, export, self._cards),
                 splitter,
                 gap=14,
-                margins=(24, 24, 24, 20),
+                margins=(24, 16, 24, 12),
                 stretch=1,
             )
         )
         self.set_content(content)
 
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """In a small window, give the room to the list and its titles."""
+        super().resizeEvent(event)
+        self.table.setColumnHidden(COURSE_COLUMN, self.width() < MIN_WIDTH_WITH_COURSE_COLUMN)
+        self._fit_totals()
+
+    def _fit_totals(self) -> None:
+        needed = self._totals.body.sizeHint().height()
+        self._totals.setFixedHeight(min(needed, MAX_TOTALS_HEIGHT, self.height() // 3))
+
     async def load(self) -> None:
-        """Load the student's grades and totals."""
+        """Load the student's grades, submissions and totals."""
+        self._show_history(await load_submission_history(self.session))
         self.show_grades(await api.load_own_grades(self.session))
         self._rewrap_banner.refresh()
         self.tasks.start(self._load_totals(), key="totals")
         self._show_cards(await load_own_cards(self.session))
+
+    def _show_history(self, history: SubmissionHistory) -> None:
+        self._submissions = history.entries
+        template = ngettext(
+            "{n} submission is saved on this computer and will sync automatically.",
+            "{n} submissions are saved on this computer and will sync automatically.",
+            history.pending_count,
+        )
+        self._outbox_banner.set_message(
+            template.format(n=history.pending_count) if history.pending_count else "", "warning"
+        )
+
+    def _choose_export_path(self) -> None:
+        choose_save_path(
+            self,
+            _("Export list"),
+            f"{_('My submissions')}.csv",
+            lambda path: self.tasks.start(self._export(path)),
+        )
+
+    async def _export(self, path: Path) -> None:
+        entries = [entry for entry in self._submissions if self._is_shown(entry.row.course)]
+        written = await export_history_csv(self.session, entries=entries, destination=path)
+        self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
 
     def _show_cards(self, cards: Sequence[OwnCard]) -> None:
         entries: list[MenuEntry] = [
@@ -140,10 +216,19 @@ class GradesPage(Page):
             card = Card(heading, *rows, gap=0, padding=4)
             self._totals.body.addWidget(card)
             card.show()  # so that it is styled before it is measured
-            self._totals.setFixedHeight(min(card.sizeHint().height(), MAX_TOTALS_HEIGHT))
+            self._fit_totals()
 
     def show_grades(self, entries: tuple[api.StudentGradeEntry, ...]) -> None:
         """Fill the table, keeping the selection or else selecting the first unread grade."""
+        self._entries = entries
+        self.course.replace_items(sorted({(entry.course_title, entry.course) for entry in entries}))
+        self._filter()
+
+    def _is_shown(self, course_id: int) -> bool:
+        return self.course.currentData() in (None, course_id)
+
+    def _filter(self) -> None:
+        entries = [entry for entry in self._entries if self._is_shown(entry.course)]
         self.table.set_rows(entries)
         current = self.table.selected_row()
         if current is not None:
@@ -153,6 +238,7 @@ class GradesPage(Page):
             self.table.select(candidates[0].assignment)
         else:
             clear_layout(self._detail)
+            self._versions.show_versions([])
             message = label(_("Grades will appear here once released."), "muted", wrap=True)
             self._detail.addWidget(Card(label(_("No assignments yet"), "strong", wrap=True), message, gap=4))
 
@@ -175,9 +261,12 @@ class GradesPage(Page):
             await mark_grade_seen(self.session, assignment=item.assignment)
 
     def show_detail(self, details: AssignmentDetails, history: tuple[HistoryEntry, ...]) -> None:
-        """Show one assignment's grade, feedback and history."""
+        """Show one assignment's grade, feedback, history and submissions."""
         clear_layout(self._detail)
         status = details.deadline.status
+        self._versions.show_versions(
+            [entry for entry in self._submissions if entry.row.assignment == status.assignment]
+        )
         open_button = button(
             _(status.kind.wording.open_action),
             "grades.open",

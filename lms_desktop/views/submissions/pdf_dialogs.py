@@ -1,4 +1,4 @@
-"""Dialogs that create a PDF for submission, from several files or from typed text."""
+"""The dialog that combines several files into one PDF for submission."""
 
 from __future__ import annotations
 
@@ -15,10 +15,9 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files import pdf_conversion as api
 from lms_desktop.client.files.preflight import check_count
 from lms_desktop.client.formatting import format_size
-from lms_desktop.i18n import N_, _, format_integer, ngettext
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.submissions.answer_editor import AnswerSync
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -26,56 +25,21 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     plain_tooltip,
-    relabel,
     shortcut,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field
-from lms_desktop.views.widgets.direction import BidiDelegate, PlainTextEdit
+from lms_desktop.views.widgets.dialogs import Dialog, choose_files
+from lms_desktop.views.widgets.direction import BidiDelegate
 
 FILE_FILTER = N_(
     "Documents, images, text (*.pdf *.png *.jpg *.jpeg *.tif *.tiff *.gif *.bmp *.webp *.txt *.md *.py "
     "*.java *.c *.h *.cpp *.js *.html *.css *.sql *.r *.csv)"
 )
-TEXT_HEIGHT = 300
 
 PdfCallback = Callable[[api.ConvertedPdf], Any]
 
 
-class _CreatePdfDialog(Dialog):
-    """Base class that builds a PDF, shows progress and passes the result to `on_created`."""
-
-    def __init__(
-        self, parent: QWidget, context: PageContext, name: str, title: str, on_created: PdfCallback
-    ) -> None:
-        super().__init__(parent, name, title, _("Create &PDF"), context.messages, width=620)
-        self.context = context
-        self._on_created = on_created
-        self.busy = Banner("", "accent")
-        self.add_status(self.busy)
-        self.on_submit = self._create_pdf
-
-    def pdf_source(self) -> Sequence[Path] | str:
-        """Return the files or the text to convert."""
-        raise NotImplementedError
-
-    def pdf_title(self) -> str:
-        """Return the name of the PDF."""
-        raise NotImplementedError
-
-    async def _create_pdf(self) -> None:
-        self.busy.set_message(_("Creating PDF. Press Esc to cancel."), "accent")
-        try:
-            pdf = await api.convert_to_pdf(
-                self.pdf_source(), name=self.pdf_title(), folder=self.context.session.private_dir
-            )
-        finally:
-            if isValid(self.busy):
-                self.busy.set_message("")
-        self._on_created(pdf)
-
-
-class CombineFilesDialog(_CreatePdfDialog):
+class CombineFilesDialog(Dialog):
     """Combines files into one PDF. They can be reordered with buttons, Alt+arrow keys or dragging."""
 
     input_changed = Signal()
@@ -83,7 +47,13 @@ class CombineFilesDialog(_CreatePdfDialog):
     def __init__(
         self, parent: QWidget, context: PageContext, paths: Sequence[Path], name: str, on_created: PdfCallback
     ) -> None:
-        super().__init__(parent, context, "parts", _("Combine files into a PDF"), on_created)
+        title = _("Combine files into a PDF")
+        super().__init__(parent, "parts", title, _("Create &PDF"), context.messages, width=620)
+        self.context = context
+        self._on_created = on_created
+        self.busy = Banner("", "accent")
+        self.add_status(self.busy)
+        self.on_submit = self._create_pdf
         self._name = name
         self.list = named(QListWidget(), "parts.files", _("Files in page order"))
         self.list.setItemDelegate(BidiDelegate(self.list))
@@ -152,8 +122,16 @@ class CombineFilesDialog(_CreatePdfDialog):
             Path(self.list.item(index).data(Qt.ItemDataRole.UserRole)) for index in range(self.list.count())
         ]
 
-    def pdf_title(self) -> str:
-        return self._name
+    async def _create_pdf(self) -> None:
+        self.busy.set_message(_("Creating PDF. Press Esc to cancel."), "accent")
+        try:
+            pdf = await api.convert_to_pdf(
+                self.pdf_source(), name=self._name, folder=self.context.session.private_dir
+            )
+        finally:
+            if isValid(self.busy):
+                self.busy.set_message("")
+        self._on_created(pdf)
 
     def move_file(self, step: int) -> None:
         """Move the selected file up (-1) or down (1)."""
@@ -190,49 +168,3 @@ class CombineFilesDialog(_CreatePdfDialog):
                 continue  # Reported when the PDF is created.
         template = ngettext("{n} file, {size}", "{n} files, {size}", count)
         self._total.setText(template.format(n=count, size=format_size(size)))
-
-
-class TextEntryDialog(_CreatePdfDialog):
-    """Converts typed text to a PDF. The text is synced until it is submitted."""
-
-    def __init__(
-        self,
-        parent: QWidget,
-        context: PageContext,
-        name: str,
-        assignment: int,
-        submitted: int,
-        on_created: PdfCallback,
-    ) -> None:
-        super().__init__(parent, context, "text_entry", _("Type or paste your work"), on_created)
-        self._name = name
-        self.text = named(PlainTextEdit(), "text_entry.text", _("Your work"))
-        self.text.setMinimumHeight(TEXT_HEIGHT)
-        self.text.setTabChangesFocus(False)
-        self.text.textChanged.connect(self._update_character_count)
-        self._characters = label("", "muted")
-        relabel(self.cancel_button, _("Close"))  # the text is kept
-        sync = AnswerSync(self.text, context, assignment)
-        self.add(form_field(_("&Your work"), self.text), sync, self._characters)
-        self.add_status(sync.banner)
-        sync.attach(submitted)
-        context.run_in_background(sync.autosave.load())
-        self._update_character_count()
-
-    def pdf_source(self) -> str:
-        return self.text.toPlainText()
-
-    def pdf_title(self) -> str:
-        return self._name
-
-    def _update_character_count(self) -> None:
-        count = self.text.document().characterCount() - 1
-        template = ngettext("{n} character (maximum {most})", "{n} characters (maximum {most})", count)
-        self._characters.setText(
-            template.format(n=format_integer(count), most=format_integer(api.MAX_TEXT_CHARS))
-        )
-
-    def done(self, result: int) -> None:
-        """Close, and show in the header that there is a typed answer."""
-        self.context.refresh_status()
-        super().done(result)

@@ -32,6 +32,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
 
@@ -47,9 +48,9 @@ class ReceiptBox(QWidget):
         self._tasks = tasks
         self._version: SubmissionRow | None = None
         self.card: ReceiptCard | None = None
-        self._error_banner = Banner("", "warning")
+        self.error_banner = Banner("", "warning")
         self._card_layout = vbox()
-        self.setLayout(vbox(self._card_layout, self._error_banner))
+        self.setLayout(vbox(self._card_layout, self.error_banner))
         self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._poll_timer.timeout.connect(self._refresh)
 
@@ -57,7 +58,7 @@ class ReceiptBox(QWidget):
         """Show the receipt for `version`, or clear the box if it is None."""
         if version is None or self._version is None or version.submission != self._version.submission:
             self._show(None)
-            self._error_banner.set_message("")
+            self.error_banner.set_message("")
         self._version = version
         self._refresh()
 
@@ -71,7 +72,7 @@ class ReceiptBox(QWidget):
         receipt = await api.load_receipt(self._context.session, version=version)
         if receipt.state != ItemState.DURABLE:
             self._poll_timer.start()  # Replication to other machines raises no local event.
-        self._error_banner.set_message("")
+        self.error_banner.set_message("")
         if self.card is None or self.card.receipt != receipt:
             self._show(ReceiptCard(self._context, self._tasks, receipt))
 
@@ -80,7 +81,7 @@ class ReceiptBox(QWidget):
             return False
         message = describe_error(error)
         self._show(None)
-        self._error_banner.set_message(f"{message.text} {message.hint}".strip(), "warning")
+        self.error_banner.set_message(f"{message.text} {message.hint}".strip(), "warning")
         self._poll_timer.start()
         return True
 
@@ -105,12 +106,13 @@ class ReceiptCard(Card):
         actions = FileActions(self, context, tasks)
         name = f"receipt-{receipt.short_code}.pdf"
         is_durable = receipt.state == ItemState.DURABLE
-        tone = "success" if is_durable else "accent"
+        is_syncing = receipt.can_become_durable and not is_durable
+        tone = "accent" if is_syncing else "success"
         if is_durable:
             state = ngettext(
                 "Synced to {machines} computer", "Synced to {machines} computers", len(receipt.stored_on)
             ).format(machines=len(receipt.stored_on))
-        elif receipt.can_become_durable:
+        elif is_syncing:
             state = _("{stored}; waiting to sync to one more").format(
                 stored=stored_text(len(receipt.stored_on))
             )
@@ -158,11 +160,11 @@ class ReceiptCard(Card):
                     button(_("Sign out"), "receipt.sign_out", on_click=context.sign_out),
                 ),
                 hbox(
-                    IconLabel("shield" if is_durable else "clock", tone, 18),
+                    IconLabel("clock" if is_syncing else "shield", tone, 18),
                     label(state, wrap=True),
                     stretch=1,
                 ),
-                hbox(
+                FlowLayout(
                     button(
                         _("Save as &PDF ..."),
                         "receipt.save",
@@ -181,8 +183,8 @@ class ReceiptCard(Card):
                         _("Print receipt"),
                         lambda: actions.print(name, self._render_pdf),
                     ),
-                    None,
                     self._details_button,
+                    align_left=True,
                 ),
                 self._details_box,
             ),

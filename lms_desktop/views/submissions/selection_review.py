@@ -12,9 +12,9 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.selection_messages import validation_messages
+from lms_desktop.client.submissions.typed_answers import SAMPLE_PDF_NAME
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.submissions.file_picker import SAMPLE_PDF_NAME
 from lms_desktop.views.submissions.selection_dialogs import PreviewDialog
 from lms_desktop.views.widgets.common import button, clear_layout, hbox, label, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.icons import IconLabel

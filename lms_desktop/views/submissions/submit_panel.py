@@ -2,13 +2,16 @@
 
 import asyncio
 
-from PySide6.QtCore import Signal
+from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import submit as api
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, load_local_answers
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
+from lms_desktop.client.submissions.typed_answers import needs_pdf
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.views.screen.autosave import TextAutosave, autosave_notice
@@ -28,6 +31,7 @@ from lms_desktop.views.widgets.common import (
     named,
     relabel,
     restyle,
+    scroll_into_view,
     vbox,
     wrap_layout,
 )
@@ -36,6 +40,7 @@ from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 COMMIT_TIMEOUT_S = 600.0
+LEAVING_TIMEOUT_S = 5.0  # how long a student who is signing out waits for the commit
 
 
 class SubmitPanel(Card):
@@ -56,16 +61,20 @@ class SubmitPanel(Card):
         self._details: AssignmentDetails | None = None
         self._pending_item: OutboxItem | None = None
         self._wait_task: asyncio.Task[None] | None = None
+        self._send_task: asyncio.Task[bool | None] | None = None
+        self._is_typing = False
         self._saving = self._status_refreshed = self._closed = self._has_chosen_upload = False
         self._failed = False  # The upload resumes at the next sign-in with the same files.
         self.selection = FileSelection(self, self.context, self.tasks, assignment)
         self.selection.selected.connect(self._show_review)
+        self.selection.typing_requested.connect(lambda: self._choose_input(is_typing=True))
         self.selection.cleared.connect(self._on_cleared)
         self.selection.checking_changed.connect(self._update_submit_button)
         self.error_banner = self.selection.error_banner
         self.workspace = WorkspacePanel(page, assignment, self.submit_selection)
         self.workspace.preferred.connect(self._show_status)
         self._editor = TypedAnswerEditor(self.context, assignment, self._on_submit_answer)
+        self._file_links = self._build_file_links()
         self.resubmit_button = button("", "submission.resubmit", on_click=self._start_resubmission)
         self.unsubmit_button = button(
             _("Unsubmi&t ..."), "submission.unsubmit", icon_name="history", on_click=self._confirm_unsubmit
@@ -98,6 +107,7 @@ class SubmitPanel(Card):
         self._sections = (
             self.selection,
             self._editor,
+            self._file_links,
             self._comment,
             self.progress,
             self._status_label,
@@ -113,6 +123,21 @@ class SubmitPanel(Card):
             ),
         )
         self._show_only()
+
+    def _build_file_links(self) -> QWidget:
+        attach = button(
+            _("Add files or a comment"),
+            "submission.attach",
+            kind="link",
+            on_click=lambda: self._on_submit_answer(needs_review=True),
+        )
+        upload = button(
+            _("Upload files instead"),
+            "submission.upload",
+            kind="link",
+            on_click=lambda: self._choose_input(is_typing=False),
+        )
+        return wrap_layout(FlowLayout(attach, upload, align_left=True))
 
     def _build_comment(self) -> QWidget:
         self.note = named(PlainTextEdit(), "submission.note", _("Comment for your instructor (optional)"))
@@ -154,11 +179,30 @@ class SubmitPanel(Card):
             and not self._details.deadline.accepts_submissions
         ):
             self.error_banner.set_message("")  # An extension or reopening ends the refusal.
+        is_student = self.session.person.role is Role.STUDENT
+        if self._details is None and is_student and details.row.content.kind.takes_files:
+            self.tasks.start(self._resume_typing(details), key="resume")
         self._details = details
         self.selection.show_assignment(details)
         if details.pending and self._pending_item is None:
             self._track_submission(details.pending[0])
         self._show_status()
+
+    async def _resume_typing(self, details: AssignmentDetails) -> None:
+        """Show an answer that the student began to type earlier, unless they have chosen files."""
+        may_have_asked_for_text = details.row.revision != details.row.assignment
+        if not (may_have_asked_for_text or self._assignment in await load_local_answers(self.session)):
+            return  # Loading asks other computers, which is too costly for every visit.
+        autosave = self.context.workspaces.typed_answer(self._assignment)
+        await autosave.load()
+        await self.tasks.wait_for("restore", "check")
+        if autosave.answer.text and self._details is not None:
+            self.selection.show_assignment(self._details)
+            if self.selection.picker.isVisibleTo(self) and not self._has_chosen_upload:
+                self._is_typing = True
+                self._show_input(self._details)
+            elif self.selection.has_outdated_text and not self.selection.is_locked:
+                self._show_review()
 
     def _show_status(self) -> None:
         if (details := self._details) is None or self._saving or self._pending_item is not None:
@@ -175,7 +219,10 @@ class SubmitPanel(Card):
         is_closed = not details.deadline.accepts_submissions
         self._editor.refresh(next(iter(details.versions), None))
         self._editor.set_closed(is_closed)
-        self._closed_banner.set_message(details.deadline.late_policy_text() if is_closed else "", "warning")
+        self._file_links.setVisible(details.row.content.kind.takes_files and not is_closed)
+        would_become_late = details.deadline.is_overdue and details.current_version is not None
+        warning = details.deadline.late_policy_text() if is_closed or would_become_late else ""
+        self._closed_banner.set_message(warning, "warning")
 
     def _show_idle(self, details: AssignmentDetails) -> None:
         current = details.current_version
@@ -200,22 +247,76 @@ class SubmitPanel(Card):
 
     def _show_input(self, details: AssignmentDetails) -> QWidget:
         """Show the file picker or the answer editor, and return the widget to start in."""
-        if details.row.content.kind.takes_files:
+        if details.row.content.kind.takes_files and not self._is_typing:
             self._show_only(self.selection)
             return self.selection.picker.drop_zone.choose
         self._show_only(self._editor)
-        self._editor.set_closed(False)
         self._editor.open(next(iter(details.versions), None))
+        self._refresh_editor(details)
         return self._editor.text
 
-    def _on_submit_answer(self) -> None:
+    def _choose_input(self, *, is_typing: bool) -> None:
+        assert self._details is not None
+        self._is_typing = is_typing
+        self.selection.show_assignment(self._details)
+        self._show_input(self._details).setFocus()
+        if is_typing:  # once the editor has been laid out
+            QTimer.singleShot(0, self, lambda: scroll_into_view(self.window(), self._editor))
+
+    def _on_submit_answer(self, *, needs_review: bool = False) -> None:
         self.tasks.start(
-            self._submit_answer(), busy=self._editor.submit_button, on_error=self.selection.show_error
+            self._submit_answer(needs_review=needs_review),
+            key="answer",
+            busy=self._editor,
+            on_error=self.selection.show_error,
         )
 
-    async def _submit_answer(self) -> None:
-        await self.selection.select_text(self._editor.text.toPlainText())
-        self._submit()
+    async def _submit_answer(self, *, needs_review: bool) -> None:
+        assert self._details is not None
+        content = self._details.row.content
+        text = self._editor.text.toPlainText()
+        if not content.kind.takes_files:
+            prepared = await self.selection.prepare_text(text)
+            self.selection.show_selection(prepared, restored=True)  # visible only if saving fails
+            self._submit()
+        elif needs_pdf(content):
+            await self.selection.add_text_as_pdf(text)
+            await self.tasks.wait_for("check")
+        else:
+            self.submit_selection(await self.selection.prepare_text(text), needs_review)
+
+    async def submit_prepared_work(self) -> bool:
+        """Submit the chosen files, or else the typed answer, for a student who is leaving.
+
+        Returns:
+            True if the work is committed, or waits in the outbox for the network. False if it was refused or
+            the student has to check it first, in which case the panel shows it.
+        """
+        await self.tasks.wait_for("load", "restore", "check", "resume")
+        if self._details is None or not self._details.deadline.accepts_submissions:
+            return False
+        earlier_task = self._send_task
+        prepared = self.selection.prepared
+        needs_review = _is_risky_replacement(self._details) or self.selection.has_outdated_text
+        if prepared is None:
+            await self._submit_autosaved_answer(needs_review=needs_review)
+        elif self.selection.can_submit and not (needs_review or _needs_attention(prepared)):
+            self._submit()
+        task = self._send_task
+        if task is None or task is earlier_task or not await asyncio.shield(task):
+            return False
+        if self._wait_task is not None:
+            await asyncio.wait([self._wait_task], timeout=LEAVING_TIMEOUT_S)
+        return not self.error_banner.text()
+
+    async def _submit_autosaved_answer(self, *, needs_review: bool) -> None:
+        autosave = self.context.workspaces.typed_answer(self._assignment)
+        await autosave.load()
+        self._choose_input(is_typing=True)
+        has_several_versions = DIVIDER in autosave.answer.text
+        if not (needs_review or has_several_versions or autosave.quarantined):
+            self._on_submit_answer()
+            await self.tasks.wait_for("answer")
 
     def _start_resubmission(self) -> None:
         assert self._details is not None
@@ -229,11 +330,17 @@ class SubmitPanel(Card):
         prepared = self.selection.prepared
         current = details.current_version if details else None
         self._has_chosen_upload = False
-        self._title.setText(_("Resubmit assignment") if current else _("Not submitted yet"))
+        self._is_typing = False
+        self._title.setText(_("Resubmit assignment") if current else _("Your submission"))
         notice = details.deadline.resubmit_text(current.number) if details and current else ""
         self._resubmit_label.setText(notice)
         self._resubmit_label.setVisible(bool(notice))
-        if prepared is not None and prepared.is_unchanged:
+        if self.selection.has_outdated_text:
+            text = _(
+                "These files may lack the latest version of your typed answer. Choose Start over to open it."
+            )
+            self._reminder.set_message(text, "warning")
+        elif prepared is not None and prepared.is_unchanged:
             self._reminder.set_message(_("No changes since your last submission"), "accent")
         else:
             self._reminder.set_message(
@@ -264,15 +371,7 @@ class SubmitPanel(Card):
         if self._saving or self._pending_item is not None:
             return
         self.selection.show_selection(prepared)
-        if not (
-            needs_review
-            or prepared.rejected
-            or prepared.missing
-            or prepared.removed
-            or len(prepared.unmodified_starter_files)
-            == sum(bool(entry.file.size) for entry in prepared.files)
-            or any(entry.warning for entry in prepared.files)
-        ):
+        if not (needs_review or _needs_attention(prepared)):
             self.submit_button.click()
 
     def _submit(self) -> None:
@@ -289,7 +388,7 @@ class SubmitPanel(Card):
         self._show_only(self.progress)
         self.receipt.show_version(None)
         # The task outlives the page, so that navigating away does not cancel the submission.
-        self.context.run_save(self._send(prepared, note))
+        self._send_task = self.context.run_save(self._send(prepared, note))
 
     async def _send(self, prepared: api.PreparedSubmission, note: str) -> bool:
         """Hand the submission to the local node's outbox, and return whether that succeeded.
@@ -314,13 +413,13 @@ class SubmitPanel(Card):
                 await self.selection.recheck_files(prepared, error)
             return False
         try:
-            typed = await self.selection.mark_submitted(prepared)
+            typed_digest = await self.selection.mark_submitted(prepared)
             await self.session.local_autosaves.delete(self._note_autosave_name)
         finally:
             self._saving = False
         if not self._closed:
             self._note_autosave.clear()
-            self._track_submission(item, typed=typed)
+            self._track_submission(item, typed_digest=typed_digest)
         return True
 
     def _on_progress(self, progress: api.SubmissionProgress) -> None:
@@ -332,16 +431,18 @@ class SubmitPanel(Card):
             if progress.item is not None:
                 self._status_label.setText(_pending_status_text(progress))
 
-    def _track_submission(self, item: OutboxItem, *, typed: bool = False) -> None:
+    def _track_submission(self, item: OutboxItem, *, typed_digest: bytes = b"") -> None:
         self._pending_item = item
         self._title.setText(_("Submitting"))
         self._status_label.setText(_pending_status_text(api.SubmissionProgress(item, 0, 0)))
         self._show_only(self.progress, self._status_label, self._pending_box)
         self._wait_task = self.tasks.start(
-            self._wait_until_committed(item, typed=typed), key="follow", on_error=self._on_rejected
+            self._wait_until_committed(item, typed_digest=typed_digest),
+            key="follow",
+            on_error=self._on_rejected,
         )
 
-    async def _wait_until_committed(self, item: OutboxItem, *, typed: bool) -> None:
+    async def _wait_until_committed(self, item: OutboxItem, *, typed_digest: bytes) -> None:
         """Wait for the commit. From then on, the receipt shows replication progress."""
         item = await api.wait_for_submission(
             self.session,
@@ -350,8 +451,8 @@ class SubmitPanel(Card):
             timeout_s=COMMIT_TIMEOUT_S,
             on_progress=self._on_progress,
         )
-        if typed and item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
-            await self.context.workspaces.typed_answer(self._assignment).clear()
+        if typed_digest and item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
+            await self.context.workspaces.typed_answer(self._assignment).clear(typed_digest)
         self._pending_item = None
         self._on_changed()
 
@@ -421,6 +522,24 @@ class SubmitPanel(Card):
         self.selection.close_selection()
 
 
+def _needs_attention(prepared: api.PreparedSubmission) -> bool:
+    """Return whether the student must see the list of files before they are submitted."""
+    nonempty_count = sum(bool(entry.file.size) for entry in prepared.files)
+    return bool(
+        prepared.rejected
+        or prepared.missing
+        or prepared.removed
+        or len(prepared.unmodified_starter_files) == nonempty_count
+        or any(entry.warning for entry in prepared.files)
+    )
+
+
+def _is_risky_replacement(details: AssignmentDetails) -> bool:
+    """Return whether submitting would replace a partner's work, or replace a version with a late one."""
+    deadline = details.deadline
+    return deadline.status.is_shared or (deadline.is_overdue and details.current_version is not None)
+
+
 def _pending_status_text(progress: api.SubmissionProgress) -> str:
     """Describe where an uncommitted submission is stored and what it is waiting for."""
     full = [replica.name for replica in progress.replicas if replica.is_disk_full]
@@ -439,10 +558,6 @@ def _pending_status_text(progress: api.SubmissionProgress) -> str:
 
 def _idle_title(details: AssignmentDetails) -> str:
     deadline = details.deadline
-    if details.current_version or deadline.status.exempt:
+    if details.current_version or deadline.status.exempt or deadline.work.is_outstanding:
         return _("Your submission")
-    return (
-        _("Not submitted yet")
-        if deadline.work.is_outstanding
-        else work_badge(deadline.status, deadline.now)[0]
-    )
+    return work_badge(deadline.status, deadline.now)[0]

@@ -59,7 +59,7 @@ _LINKS = {
     LinkTarget.FEEDBACK: ("assignment", N_("View feedback")),
     LinkTarget.GRADING: ("grading", N_("View assignment")),
     LinkTarget.COURSE: ("course", N_("View course")),
-    LinkTarget.SUBMISSIONS: ("my_submissions", N_("View my submissions")),
+    LinkTarget.SUBMISSIONS: ("grades", N_("View my submissions")),
     LinkTarget.GRADES: ("grades", N_("View my grades")),
 }
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll

@@ -117,8 +117,8 @@ class TutorChatPage(Page):
                 self._scroll,
                 self._notice,
                 self._footer,
-                gap=10,
-                margins=(24, 16, 12, 16),
+                gap=6,
+                margins=(24, 8, 12, 8),
                 stretch=1,
             )
         )
@@ -165,7 +165,7 @@ class TutorChatPage(Page):
         status_row = hbox(self._status_icon, self._status, None, gap=6)
         self._header = wrap_layout(
             hbox(
-                vbox(label(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
+                vbox(ElidedLabel(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
                 vbox(hbox(self._summary_button, practice, gap=4), tools, None, gap=2),
                 stretch=0,
             )

@@ -283,6 +283,7 @@ class _ConversationsTab(QWidget):
                     92,
                     right=True,
                     key=lambda conversation: len(conversation.exchanges),
+                    minor=True,
                 ),
                 Column(
                     _("Declined"),
@@ -292,6 +293,7 @@ class _ConversationsTab(QWidget):
                     84,
                     tone=lambda _: "warning",
                     key=lambda conversation: conversation.declined_count,
+                    minor=True,
                 ),
             ],
             identity=lambda conversation: conversation.first_exchange.conversation,

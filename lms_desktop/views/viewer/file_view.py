@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QStackedWidget, QWidget
+from PySide6.QtWidgets import QPushButton, QStackedWidget, QWidget
 
 from lms_desktop.client.courses.versions import MarkdownPageFiles
 from lms_desktop.client.errors import InvalidInputError
@@ -52,6 +52,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.lists import list_overflow, move_to_overflow
 from lms_desktop.views.widgets.tasks import LatestTask, TaskScope
 
 MAX_EXTRACTED_FILES = 2_000  # per archive, when opening a file in another program
@@ -104,6 +105,7 @@ class FileView(QWidget):
         self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
         self._archive: ArchiveListing | None = None  # set while its listing is displayed
         self._font_offset_pt = 0
+        self._has_overflow_menu = False
         self._shows_source = False  # of HTML and Markdown files; carries over to the next file
         self._tools = wrap_layout(hbox(*tools, gap=2))
         self._pdf_tools_slot = wrap_layout(hbox(self._tools))
@@ -141,6 +143,13 @@ class FileView(QWidget):
     def add_tool(self, tool: QWidget) -> None:
         """Append a widget to the toolbar for every file type."""
         self._tools.layout().addWidget(tool)
+
+    def add_overflow_menu(self, menu_button: QPushButton) -> None:
+        """Append a button to the toolbar, and move all viewing tools except zoom into its menu."""
+        self._has_overflow_menu = True
+        self.add_tool(menu_button)
+        self.reader.shorten_toolbar()
+        list_overflow(menu_button.menu(), self)
 
     async def data(self) -> bytes:
         """Return the content of the current file. Raises `InvalidInputError` if no file is open."""
@@ -309,11 +318,12 @@ class FileView(QWidget):
         if isinstance(view, TextView | RichTextView):
             find = TextFindBar(self._area, view)
             bars.append(find)
-            tools.layout().addWidget(
-                icon_button(
-                    "search", f"{self._area}.find", _("Find in this document (Ctrl+F)"), find.open_bar
-                )
+            find_button = icon_button(
+                "search", f"{self._area}.find", _("Find in this document (Ctrl+F)"), find.open_bar
             )
+            tools.layout().addWidget(find_button)
+            if self._has_overflow_menu:
+                move_to_overflow(find_button)
         self.reader.close_document()
         self._switch_to(wrap_layout(vbox(*bars, view, gap=8, stretch=len(bars))), view, tools_slot)
         self._document = document
@@ -382,7 +392,10 @@ class FileView(QWidget):
             ("usual", "fit-width", _("Reset zoom (Ctrl+0)"), ("Ctrl+0",), 0),
         ):
             callback = partial(zoom, step)
-            tools.layout().addWidget(icon_button(symbol, f"{self._area}.{name}", text, callback))
+            zoom_button = icon_button(symbol, f"{self._area}.{name}", text, callback)
+            tools.layout().addWidget(zoom_button)
+            if self._has_overflow_menu and step == 0:
+                move_to_overflow(zoom_button)
             for key in keys:
                 shortcut(view, key, callback)
 

@@ -34,6 +34,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.lists import move_to_overflow
 from lms_desktop.views.widgets.number_fields import IntegerValidator
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
@@ -169,6 +170,18 @@ class PdfViewer(QWidget):
         ):
             group.setLayout(hbox(*parts, gap=2))
         return wrap_layout(FlowLayout(*groups, first_at_left=True))  # wraps in a narrow window
+
+    def shorten_toolbar(self) -> None:
+        """Keep the page number and the zoom buttons, and move the other tools to the overflow menu."""
+        move_to_overflow(
+            self._previous,
+            self._next,
+            self._fit_button,
+            self._rotate_button,
+            self._find_button,
+            self._text_mode_button,
+        )
+        self._zoom_label.hide()
 
     def _apply_theme(self) -> None:
         palette = self.view.palette()

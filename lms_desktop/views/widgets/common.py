@@ -392,7 +392,8 @@ class Banner(QFrame):
         self._text = self._create_label()
         make_reachable(self._text)
         actions = [action] if action else []
-        self.setLayout(hbox(self._icon, self._text, *actions, gap=10, margins=self.MARGINS, stretch=1))
+        self._row = hbox(self._icon, self._text, *actions, gap=10, margins=self.MARGINS, stretch=1)
+        self.setLayout(self._row)
         self.set_message(text, tone)
 
     def _create_label(self) -> QLabel:
@@ -400,6 +401,11 @@ class Banner(QFrame):
         # Use the height for the actual width. The size hint assumes a narrow label.
         text.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
         return text
+
+    def add_below(self, actions: QLayout) -> None:
+        """Put several buttons below the message, where they do not squeeze it."""
+        self._row.removeWidget(self._text)
+        self._row.insertLayout(1, vbox(self._text, actions), 1)
 
     def text(self) -> str:
         """Return the current message."""
@@ -432,7 +438,7 @@ class EmptyState(QWidget):
         self.message.setMinimumWidth(320)
         set_visible(self.message, bool(message))
         middle = hbox(None, self._icon, None)
-        body = vbox(None, middle, 8, self.title, hbox(None, self.message, None), margins=(24, 32, 24, 32))
+        body = vbox(None, middle, 8, self.title, hbox(None, self.message, None), margins=(24, 12, 24, 12))
         if action is not None:
             add_to_layout(body, (8, hbox(None, action, None)))
         body.addStretch(1)

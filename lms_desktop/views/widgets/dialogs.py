@@ -48,6 +48,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
+from lms_desktop.views.widgets.date_field import DateField, check_dates
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.notifications import Notifier, describe_error
@@ -294,7 +295,7 @@ class Dialog(QDialog):
         if focused is None:
             focused = self._first_field()
             focused.setFocus()
-        if isinstance(focused, QSpinBox | QDoubleSpinBox):
+        if isinstance(focused, QSpinBox | QDoubleSpinBox | DateField):
             focused.selectAll()  # Qt puts the cursor before the number, so typing 12 would turn 0 into 120.
 
     async def ask(self) -> None:
@@ -354,6 +355,7 @@ class Dialog(QDialog):
 
     async def _run(self) -> None:
         if self.on_submit is not None:
+            check_dates(self._form)
             await self.on_submit()
             self.accept()
 
@@ -585,8 +587,9 @@ def choose_files(
     return dialog
 
 
+HELP_KEY = "F1"
 PROJECTOR_KEY = "F9"
-SESSION_SHORTCUTS = (("Ctrl+L", "lock"), ("Ctrl+Shift+L", "switch"), ("Ctrl+Shift+Q", "sign_out"))
+SESSION_SHORTCUTS = (("Ctrl+L", "lock"), ("Ctrl+Shift+Q", "sign_out"))
 
 _SUSPENDED_PROPERTY = "suspended"
 
@@ -596,12 +599,27 @@ class _Window(Protocol):
 
     def toggle_projector(self) -> None: ...
 
+    def show_help(self, over: QWidget, topic: str = "") -> None: ...
+
+
+def request_help(widget: QWidget, topic: str = "") -> None:
+    """Open Help over the widget's window or dialog, by default at the topic that explains it."""
+    window = _main_window(widget)
+    if hasattr(window, "show_help"):  # The demo's launcher and the crash report have no main window.
+        window.show_help(widget.window(), topic)
+
+
+def help_link(view: QWidget, object_name: str) -> QAbstractButton:
+    """Create a Help link for a view that is shown without the shell's header."""
+    return button(_("Help"), object_name, kind="link", icon_name="help", on_click=lambda: request_help(view))
+
 
 def install_session_shortcuts(dialog: QWidget) -> None:
-    """Make the session and projector shortcuts work in a dialog, which blocks the window's own."""
+    """Make the session, projector and help shortcuts work in a dialog, which blocks the window's own."""
     for keys, action in SESSION_SHORTCUTS:
         shortcut(dialog, keys, lambda action=action: _main_window(dialog).leave(action))
     shortcut(dialog, PROJECTOR_KEY, lambda: _main_window(dialog).toggle_projector())
+    shortcut(dialog, HELP_KEY, lambda: request_help(dialog))
 
 
 def suspend_dialog(dialog: QWidget) -> None:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
 
-from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
-from PySide6.QtGui import QTextCharFormat
-from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateEdit, QDateTimeEdit, QToolButton, QWidget
+from PySide6.QtCore import QDate, QDateTime, QTime, QTimeZone
+from PySide6.QtWidgets import QCheckBox, QWidget
 
 from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
@@ -16,27 +14,17 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.views.widgets.common import Banner, named, vbox
+from lms_desktop.views.widgets.date_field import DateField
 from lms_desktop.views.widgets.dialogs import check_box
-from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.number_fields import AnyDigitsMixin
 
 
-class DueDateEdit(AnyDigitsMixin, QDateTimeEdit):
+class DueDateEdit(DateField):
     """A date and time field in the school's time zone, regardless of this computer's."""
 
     def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
-        super().__init__()
-        named(self, object_name, accessible_name)
-        self._zone = zone
+        super().__init__(object_name, accessible_name, zone, _("ddd d MMM yyyy, HH:mm"))
         self._initial = ms
-        # UTC stops Qt from applying this computer's daylight saving rules to the value.
-        self.setTimeZone(QTimeZone(QTimeZone.Initialization.UTC))
-        _set_format(self, _("ddd d MMM yyyy, HH:mm"))
-        self.setCalendarPopup(True)
-        _style_calendar(self.calendarWidget(), zone)
-        _drop_uneven_weekday(self)
-        self.setMinimumWidth(220)
         self._set_local_time(deadlines.to_local(ms, zone) if ms is not None else self._next_week())
 
     def set_timestamp(self, ms: int) -> None:
@@ -69,8 +57,9 @@ class DueDateEdit(AnyDigitsMixin, QDateTimeEdit):
         """Return the value as Unix time in ms.
 
         Raises:
-            `InvalidInputError`: Daylight saving skips the selected time.
+            `InvalidInputError`: The text is mistyped, or daylight saving skips the time.
         """
+        self.check()
         if self._initial is not None:  # it may have seconds, or be in the hour that daylight saving repeats
             initial = deadlines.to_local(self._initial, self._zone).replace(second=0, tzinfo=None)
             if initial == self._local_time():
@@ -109,55 +98,17 @@ class OptionalDueDateEdit(DueDateEdit):
         return deadlines.NO_DUE_DATE if self.no_date.isChecked() else super().timestamp()
 
 
-class DayEdit(AnyDigitsMixin, QDateEdit):
+class DayEdit(DateField):
     """A field for a day without a time. `zone` decides on which day its calendar's weeks start."""
 
     def __init__(self, object_name: str, accessible_name: str, zone: str, day: date) -> None:
-        super().__init__(QDate(day.year, day.month, day.day))
-        named(self, object_name, accessible_name)
-        _set_format(self, _("ddd d MMM yyyy"))
-        self.setCalendarPopup(True)
-        _style_calendar(self.calendarWidget(), zone)
-        _drop_uneven_weekday(self)
+        super().__init__(object_name, accessible_name, zone, _("ddd d MMM yyyy"))
+        self.setDate(QDate(day.year, day.month, day.day))
 
     def day(self) -> date:
-        """Return the value."""
+        """Return the last valid value."""
         value = self.date()
         return date(value.year(), value.month(), value.day())
-
-
-def _drop_uneven_weekday(field: QDateTimeEdit) -> None:
-    """Remove the weekday from a field's format if the weekdays' short names differ in length.
-
-    Qt misplaces typed digits when the name changes length, as it does in Arabic and Hindi.
-    """
-    names = (field.locale().dayName(day, QLocale.FormatType.ShortFormat) for day in range(1, 8))
-    if len(set(map(len, names))) > 1:
-        field.setDisplayFormat(re.sub(r"ddd\W*", "", field.displayFormat()))
-
-
-def first_day_of_week(zone: str) -> Qt.DayOfWeek:
-    """Return the first day of the week in a time zone's country, regardless of the UI language."""
-    territory = QTimeZone(zone.encode()).territory()
-    if territory == QLocale.Country.AnyCountry:  # "UTC" and legacy names
-        return QLocale.system().firstDayOfWeek()
-    return QLocale(QLocale.Language.AnyLanguage, territory).firstDayOfWeek()
-
-
-def _set_format(field: QDateTimeEdit, pattern: str) -> None:
-    """Set a field's format and make it left-to-right. A right-to-left field would show 17:00 as 00:17."""
-    field.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
-    field.setDisplayFormat(pattern)
-
-
-def _style_calendar(calendar: QCalendarWidget, zone: str) -> None:
-    calendar.setFirstDayOfWeek(first_day_of_week(zone))
-    calendar.setAttribute(Qt.WidgetAttribute.WA_StyledBackground)  # needed for the 1 px border
-    calendar.setContentsMargins(1, 1, 1, 1)
-    for day in (Qt.DayOfWeek.Saturday, Qt.DayOfWeek.Sunday):
-        calendar.setWeekdayTextFormat(day, QTextCharFormat())  # Qt's red is unreadable in the dark theme
-    for name, icon_name in (("prevmonth", "chevron-left"), ("nextmonth", "chevron-right")):
-        calendar.findChild(QToolButton, f"qt_calendar_{name}").setIcon(icon(icon_name))
 
 
 def zone_hint(zone: str) -> str:
@@ -210,7 +161,7 @@ class DueDateNotice(Banner):
         if self._submission_list is not None:
             try:
                 messages += describe_due_date_change(self._submission_list, self._due.timestamp(), now_ms())
-            except InvalidInputError as error:  # skipped by daylight saving
+            except InvalidInputError as error:  # mistyped, or skipped by daylight saving
                 messages = [error.message]
         self.set_message(" ".join(messages), "warning" if is_past else "accent")
         self._on_change()

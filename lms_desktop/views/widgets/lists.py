@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtGui import QColor, QPainter, QPaintEvent
+from PySide6.QtGui import QAction, QColor, QPainter, QPaintEvent
 from PySide6.QtWidgets import QMenu, QPushButton, QVBoxLayout, QWidget
 
 from lms_desktop.i18n import _
@@ -34,6 +34,7 @@ INITIAL_ITEM_COUNT = 10
 MIN_COLUMN_WIDTH = 560  # pixels
 SINGLE_COLUMN_WIDTH = 1 << 20  # wider than any window
 DIVIDER_INSET = 12  # pixels
+_OVERFLOW_PROPERTY = "in_overflow_menu"
 
 T = TypeVar("T")
 
@@ -63,19 +64,26 @@ class DividedRows(QWidget):
 
 
 class LazyList(QVBoxLayout):
-    """A list that starts with ten rows and doubles them on each "Show more". The count survives a reload.
+    """A list that starts short and doubles its rows on each "Show more". The count survives a reload.
 
     Add the layout to a widget before setting items, or its button becomes a top-level window.
     """
 
     def __init__(
-        self, object_name: str, accessible_name: str, *, gap: int = 0, dividers: bool = False
+        self,
+        object_name: str,
+        accessible_name: str,
+        *,
+        gap: int = 0,
+        dividers: bool = False,
+        initial_count: int = INITIAL_ITEM_COUNT,
     ) -> None:
         super().__init__()
         self.setObjectName(object_name)
+        self._initial_count = initial_count
         self._items: Sequence[Any] = ()
         self._make_row: Callable[[Any], QWidget] = QWidget
-        rows = DividedRows() if dividers else None
+        rows = DividedRows(columns=False) if dividers else None
         self._box = rows.box if rows is not None else MasonryLayout(min_width=MIN_COLUMN_WIDTH, gap=gap)
         self._more = button(
             _("Show more"),
@@ -95,7 +103,7 @@ class LazyList(QVBoxLayout):
         self._make_row = make_row
         before = self.visible_count
         self.visible_count = 0
-        self.grow_to(max(before, INITIAL_ITEM_COUNT))
+        self.grow_to(max(before, self._initial_count))
 
     def grow_to(self, count: int) -> None:
         """Show at least the first `count` items."""
@@ -124,13 +132,14 @@ class ListCard(Card):
         make_row: Callable[[T], QWidget],
         *,
         count: int | None = None,
+        initial_count: int = INITIAL_ITEM_COUNT,
     ) -> None:
         super().__init__(gap=0, padding=6)
         header: list[LayoutItem] = [label(heading, "section")]
         if count is not None:
             header.append(pill(str(count)))
         self.body.addLayout(hbox(*header, None, margins=(12, 10, 12, 8)))
-        self.rows = LazyList(object_name, heading, dividers=True)
+        self.rows = LazyList(object_name, heading, dividers=True, initial_count=initial_count)
         self.body.addLayout(self.rows)
         self.rows.set_items(items, make_row)
 
@@ -166,6 +175,41 @@ def attach_lazy_menu(target: QPushButton, fill: Callable[[QMenu], None]) -> QPus
     menu.aboutToShow.connect(rebuild)
     target.setMenu(menu)
     return target
+
+
+def move_to_overflow(*tools: QPushButton) -> None:
+    """Hide toolbar buttons. The menu that is passed to `list_overflow` offers them instead."""
+    for tool in tools:
+        tool.setProperty(_OVERFLOW_PROPERTY, True)
+        tool.hide()
+
+
+def list_overflow(menu: QMenu, root: QWidget) -> None:
+    """Make a menu start with the overflow buttons of the toolbars that are visible in `root`."""
+    separator = menu.insertSeparator(menu.actions()[0])
+
+    def rebuild() -> None:
+        while (stale := menu.actions()[0]) is not separator:
+            menu.removeAction(stale)
+            stale.deleteLater()
+        for tool in root.findChildren(QPushButton):
+            if tool.property(_OVERFLOW_PROPERTY) and tool.parentWidget().isVisibleTo(root):
+                menu.insertAction(separator, _action_for(tool, menu))
+
+    menu.aboutToShow.connect(rebuild)
+
+
+def _action_for(tool: QPushButton, menu: QMenu) -> QAction:
+    action = QAction(tool.icon(), tool.accessibleName(), menu)
+    action.setObjectName(tool.objectName())
+    action.setEnabled(tool.isEnabled())
+    action.setCheckable(tool.isCheckable())
+    action.setChecked(tool.isChecked())
+    if tool.menu() is None:
+        action.triggered.connect(tool.click)
+    else:
+        action.setMenu(tool.menu())
+    return action
 
 
 def with_menu(main: QWidget, menu: QPushButton) -> QWidget:

@@ -1,4 +1,4 @@
-"""Number and date fields that take any script's digits, whether typed, pasted or from an input method.
+"""Number fields that take any script's digits, whether typed, pasted or from an input method.
 
 Qt's own take only 0 to 9 and the digits of the interface language.
 """

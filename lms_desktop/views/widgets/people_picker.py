@@ -13,9 +13,11 @@ from lms_desktop.client.files.name_matching import LineMatch, PersonMatcher
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.text.folding import matches_query
 from lms_desktop.views.widgets.check_list import CheckRowDelegate
-from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
+from lms_desktop.views.widgets.common import button, label, named, vbox
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 PERSON_ROLE = Qt.ItemDataRole.UserRole
+SEARCH_PADDING = 24  # pixels
 MAX_UNKNOWN_SHOWN = 5
 MAX_PASTE_LENGTH = 200_000  # characters
 MAX_AMBIGUOUS_LINES = 100
@@ -56,6 +58,8 @@ class PeoplePicker(QWidget):
         self._choices: tuple[PersonChoice, ...] = ()
         self._empty_text = empty_text
         self.search = named(QLineEdit(), f"{object_name}.search", _("Search by name or username"))
+        hint_width = self.search.fontMetrics().horizontalAdvance(self.search.placeholderText())
+        self.search.setMinimumWidth(hint_width + SEARCH_PADDING)
         self.search.setPlaceholderText(_("Search by name or username"))
         self.search.setClearButtonEnabled(True)
         self.search.setMaxLength(MAX_PASTE_LENGTH)  # a list may be pasted here too
@@ -76,7 +80,7 @@ class PeoplePicker(QWidget):
             _("Select &all shown"), f"{object_name}.all", kind="link", on_click=self._select_all
         )
         self.paste = button(_("&Paste a list"), f"{object_name}.paste", kind="link", on_click=self._paste)
-        actions = hbox(self._status, self.paste, self.select_all, stretch=0)
+        actions = vbox(FlowLayout(self.paste, self.select_all), self._status, gap=0)
         self.setLayout(
             vbox(self.search, self.list, actions, self._candidates_heading, self.candidates, gap=6)
         )

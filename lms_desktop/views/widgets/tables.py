@@ -118,6 +118,8 @@ class Column(Generic[Row]):
         tip: Returns a cell's tooltip. By default, an elided cell shows its text.
         presorted: Rows are supplied in this column's order, as people are in the school's name order.
         link: Only one column of a table can have one.
+        minor: Hidden if the table would otherwise scroll sideways, starting with the last such column.
+            The tooltip of the row's first cell then has its text.
     """
 
     title: str
@@ -132,6 +134,7 @@ class Column(Generic[Row]):
     presorted: bool = False
     link: CellLink[Row] | None = None
     check: CellCheck[Row] | None = None
+    minor: bool = False
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
@@ -303,7 +306,7 @@ def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
 
 def _grow_towards(widths: dict[int, int], targets: dict[int, int], available: int) -> None:
     """Widen columns towards their targets, sharing the spare width evenly (max-min fairness)."""
-    short = [number for number, target in targets.items() if target > widths[number]]
+    short = [number for number, width in widths.items() if targets.get(number, 0) > width]
     short.sort(key=lambda number: targets[number] - widths[number])
     for position, number in enumerate(short):
         share = max(available - sum(widths.values()), 0) // (len(short) - position)
@@ -497,6 +500,8 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         available = self.viewport().width()
         columns: dict[int, Column[Row]] = {}
         for number, column in enumerate(self.rows.columns):
+            if column.minor:
+                header.showSection(number)  # Qt does not measure the title of a hidden column.
             size = header.sectionSize(number)
             if header.isSectionHidden(number):
                 continue
@@ -507,8 +512,9 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         needed = {number: self._needed_width(number) for number in columns}
         capped = {number: min(need, MAX_PREFERRED_WIDTH) for number, need in needed.items()}
         nominal = {number: column.width for number, column in columns.items()}
-        stretched = {number: available for number, column in columns.items() if not column.width}
         widths = {number: self._readable_width(number, needed[number]) for number in columns}
+        self._drop_minor_columns(widths, available)
+        stretched = {number: available for number, column in columns.items() if not column.width}
         first_shares = {
             number: width if number in stretched else min(width, FIXED_COLUMN_SHARE)
             for number, width in capped.items()
@@ -519,6 +525,25 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         self._widths |= widths
         for number, width in widths.items():
             header.resizeSection(number, width)
+
+    def _drop_minor_columns(self, widths: dict[int, int], available: int) -> None:
+        """Hide minor columns, and remove them from `widths`, until the others fit."""
+        for number in sorted(widths, reverse=True):
+            if self.rows.columns[number].minor and sum(widths.values()) > available:
+                self.horizontalHeader().hideSection(number)
+                del widths[number]
+
+    def _describe_dropped_cells(self, index: QModelIndex) -> str:
+        """Return the tooltip of a row's first cell if minor columns are hidden, or else ""."""
+        if index.column() != 0:
+            return ""
+        row = self.rows.row_at(index.row())
+        lines = [
+            f"{column.title}: {column.text(row)}"
+            for number, column in enumerate(self.rows.columns)
+            if column.minor and self.isColumnHidden(number) and column.text(row)
+        ]
+        return "\n".join([index.data(), *lines]) if lines else ""
 
     def _needed_width(self, number: int) -> int:
         return max(self._content_width(self.rows.columns[number]), self.title_width(number))
@@ -646,7 +671,7 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
             link.follow(row)
 
     def viewportEvent(self, event: QEvent) -> bool:
-        """Give a link's icon its own pointer and tooltip."""
+        """Give a link's icon its own pointer and tooltip, and list a row's hidden cells in a tooltip."""
         if isinstance(event, QHoverEvent):
             is_on_link = self._link_at(event.position().toPoint()) is not None
             self.viewport().setCursor(
@@ -654,5 +679,10 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
             )
         elif isinstance(event, QHelpEvent) and (target := self._link_at(event.pos())):
             QToolTip.showText(event.globalPos(), plain_tooltip(_link_hint(*target)), self)
+            return True
+        elif isinstance(event, QHelpEvent) and (
+            text := self._describe_dropped_cells(self.indexAt(event.pos()))
+        ):
+            QToolTip.showText(event.globalPos(), plain_tooltip(text), self)
             return True
         return super().viewportEvent(event)

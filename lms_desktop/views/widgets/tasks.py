@@ -105,6 +105,11 @@ class TaskScope:
         """Return whether a task with this key is unfinished."""
         return key in self._running.values()
 
+    async def wait_for(self, *keys: str) -> None:
+        """Wait until no task with one of these keys is running."""
+        while tasks := [task for task, key in self._running.items() if key in keys]:
+            await asyncio.wait(tasks)
+
     def cancel(self) -> None:
         """Cancel all tasks and dismiss their error toasts."""
         self._dismiss_errors()

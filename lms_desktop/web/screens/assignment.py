@@ -13,7 +13,7 @@ from lms_desktop.client.formatting import format_datetime, format_due, format_ex
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Session, rejection_error
-from lms_desktop.client.submissions import labels
+from lms_desktop.client.submissions import labels, partners
 from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
@@ -235,9 +235,36 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
         content.append(card("", heading, _current_version(details, current), id="submitted"))
     sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
     content.append(storable_with_dates(lambda: _form(details), lambda: _form(details, sent)))
+    content.append(await _partners_card(session, details))
     if not details.pending:
         content.append(banner(*labels.late_policy_notice(details)))
     return content
+
+
+async def _partners_card(session: Session, details: api.AssignmentDetails) -> Element | None:
+    """Build "Worked with". It has classmates' names, so it is never stored on the device."""
+    lines, choices = await partners.load_own_partners(session, details)
+
+    def action(text: str, student: int, *, is_named: bool) -> Element:
+        arguments = {"assignment": details.row.assignment, "student": student, "is_named": is_named}
+        return button(text, call("assignment.name_partner", **arguments))
+
+    content = [
+        h("div.actions", h("p", text), action(_("Remove"), removable, is_named=False) if removable else None)
+        for text, removable in lines
+    ]
+    if choices:
+        buttons = (action(name, student, is_named=True) for name, student in choices)
+        content.append(disclosure(_("Choose a classmate"), h("div.actions", buttons)))
+    return card(_("Worked with"), content, id="partners") if content else None
+
+
+async def name_partner(app: App, *, assignment: str, student: str, is_named: bool) -> Effect:
+    session = await app.session()
+    sent = await partners.name_partner(
+        session, assignment=int(assignment), student=int(student), is_named=is_named
+    )
+    return Effect(_("Your change is saved and will sync automatically") if sent.is_pending else _("Saved"))
 
 
 async def sent_since(app: App, *, assignment: str, time: str) -> Element | None:

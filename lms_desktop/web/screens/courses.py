@@ -6,10 +6,12 @@ from functools import partial
 from lms_desktop.client.courses.course import get_material, list_courses, open_material
 from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress, load_plan
 from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.courses.years import group_by_year
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_icon, link_host
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.years import with_year
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,
@@ -36,13 +38,19 @@ from lms_desktop.web.screen_cache import storable_badges
 from lms_desktop.web.screens import assignment
 from lms_desktop.web.screens.due import list_received
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_or_preview
+from lms_desktop.web.screens.report_cards import list_cards
 
 
 async def show_all(app: App) -> Element:
     courses = await list_courses(await app.session(), archived=True)
-    current = rows("", (course_row(course) for course in courses if not course.archived))
-    archived = rows(_("Archived"), (course_row(course) for course in courses if course.archived))
-    return screen(_("Courses"), storable(current or empty("book", _("No courses yet"))), storable(archived))
+    active = group_by_year(course for course in courses if not course.archived)
+    past = group_by_year((course for course in courses if course.archived), newest_first=True)
+    current = [
+        rows(name if len(active) > 1 else "", map(course_row, group)) for name, group in active.items()
+    ]
+    archived = [rows(with_year(_("Archived"), name), map(course_row, group)) for name, group in past.items()]
+    sections = [*(current or [empty("book", _("No courses yet"))]), *archived]
+    return screen(_("Courses"), *map(storable, sections))
 
 
 def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -> Element:
@@ -55,10 +63,16 @@ async def show(app: App, course: int) -> Element:
     session = await app.session()
     plan, received = await asyncio.gather(load_plan(session, course), list_received(session))
     content = plan.course.content
+    announcements = link_button(_("Announcements"), link("announcements", course), "comment")
+    if plan.course.is_class_page:
+        cards = await list_cards(session) or empty("file", _("No report cards yet"))
+        return screen(
+            content.title, h("div.actions", announcements), cards, back=link("courses"), course=course
+        )
     done, total = count_progress(plan.items)
     plan_rows = partial(_plan_rows, plan, received, session.zone)
     shortcuts = (
-        link_button(_("Announcements"), link("announcements", course), "comment"),
+        announcements,
         link_button(_("Grades"), link("course-grades", course), "grades"),
         link_button(_("Tutor"), link("tutor", course), "tutor"),
     )

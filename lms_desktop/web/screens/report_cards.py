@@ -7,7 +7,7 @@ from lms_desktop.client.report_cards.own_cards import (
     load_own_cards,
     mark_card_seen,
 )
-from lms_desktop.client.report_cards.wording import card_facts, describe_figures, subject_grade
+from lms_desktop.client.report_cards.wording import card_facts, describe_subject, subject_grade
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.report_cards.cards import CardSubject, ReportCard
@@ -45,7 +45,7 @@ async def _load(session: Session, term: int) -> ReportCard:
 
 
 def _subject(subject: CardSubject, *, counts_excused: bool) -> Element:
-    figures = describe_figures(subject.figures, counts_excused=counts_excused) if subject.figures else ""
+    figures = describe_subject(subject, counts_excused=counts_excused)
     details = joined(subject.teacher, figures)
     return card(
         "",
@@ -65,7 +65,7 @@ async def show(app: App, term: int) -> Element:
         _("Report card"),
         h("div.actions", download),
         [_subject(subject, counts_excused=report.counts_excused) for subject in text.subjects],
-        text.comment and card(_("Form tutor's comment"), h("p.verbatim", text.comment, dir="auto")),
+        text.comment and card(_("Class teacher's comment"), h("p.verbatim", text.comment, dir="auto")),
         card("", facts(card_facts(report, session.zone))),
         subtitle=joined(text.student, text.term),
         back=link("grades"),

@@ -207,7 +207,7 @@ async def unpaired(app: App, *, message: str, route: str) -> Element:
     """Explain how to pair. `message` says why the device is not paired."""
     steps = (
         _("Sign in to LMS Desktop on a school computer."),
-        _("Open Settings and choose Pair a device."),
+        _("Open Settings, choose More and then Pair a device."),
         _("Scan the QR code with this device, or paste the link below."),
     )
     address = h(

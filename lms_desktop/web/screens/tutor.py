@@ -103,7 +103,8 @@ async def _start(app: App, work: Coroutine[object, object, None]) -> None:
 async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
     session = await app.session()
     if not course:
-        entries = [course_row(entry, "tutor", "tutor") for entry in await list_courses(session)]
+        courses = [entry for entry in await list_courses(session) if not entry.is_class_page]
+        entries = [course_row(entry, "tutor", "tutor") for entry in courses]
         return screen(_("Tutor"), rows(_("Choose a course"), entries) or empty("tutor", _("No courses yet")))
     subject = await (get_assignment(session, assignment) if assignment else get_course(session, course))
     setting = await get_effective_setting(session, course=course, assignment=assignment)

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 from PySide6.QtCore import QPointF
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.audit import erasure
@@ -138,9 +139,21 @@ def test_annotations_stay_with_their_version_and_rotate_with_the_page(grader, sc
     grader.page.annotator.send()
     grader.wait_for_text("Version 1 has annotations")
     page, canvas = grader.page, grader.page.reader.view
-    page.reader.rotate_page()
+    grader.choose_menu_item("grading.file.more", "grading.pdf.rotate")
     grader.wait_until(lambda: canvas.sizes[0].height() > canvas.sizes[0].width())
     assert (canvas.page_transform(0).map(QPointF()) - canvas.paper_rect(0).topRight()).manhattanLength() < 2
+    tools = [tool.objectName() for tool in page.file.findChildren(QPushButton) if tool.isVisible()]
+    assert [name.rpartition(".")[2] for name in tools] == [
+        "zoom_out",
+        "zoom_in",
+        "highlight",
+        "comment",
+        "draw",
+        "more",
+    ]
+    grader.press("annotations.highlight")
+    grader.press("annotations.highlight")
+    assert page.annotated.layer.tool is None
     grader.press("annotations.highlight")
     drag(grader, (20, 30), (120, 90))
     grader.press("annotation.done")
@@ -164,7 +177,7 @@ def test_line_comment_in_an_archive_opens_in_place(grader, scenario, open_app, t
     for keys in ("Down", "Shift+Down", "Shift+End", "N"):
         grader.press_keys(keys)
     comment(grader, "Never ends")
-    grader.press("annotations.show_list")
+    grader.choose_menu_item("grading.file.more", "annotations.show_list")
     grader.window.shell.go_back()
     grader.settle()
     grader.run(release(scenario))

@@ -17,6 +17,7 @@ from tests.support.leavers import two_months_later
 def test_a_student_downloads_their_data_after_a_failed_try(open_app, tmp_path: Path) -> None:
     mia = open_app("A").sign_in("mia")
     mia.window.shell.navigate(Route("settings"))
+    mia.press("settings.more")
     mia.press("settings.export_data", settle=False)
     dialog = mia.dialog("data_export")
     dialog.save_to(tmp_path / "unplugged" / "mia.zip")
@@ -41,7 +42,7 @@ def test_an_archive_from_staff_is_also_named_after_them(open_app) -> None:
 
 def test_typing_replaces_the_number_with_which_a_dialog_opens(open_app) -> None:
     ines = open_app("A").sign_in("ines")
-    ines.window.shell.navigate(Route("settings"))
+    ines.window.shell.navigate(Route("school_settings"))
     ines.press("settings.retention", settle=False)
     months = ines.dialog("retention").months
     QTest.keyClicks(months, "12")
@@ -54,7 +55,7 @@ def test_an_administrator_is_reminded_and_erases_the_selected_leavers(open_app) 
     for row in ines.run(people.list_accounts(session)):
         if row.username in ("mia", "yusuf"):
             ines.run(people.set_active(session, person=row.person, active=False))
-    ines.window.shell.navigate(Route("settings"))
+    ines.window.shell.navigate(Route("school_settings"))
     ines.press("settings.retention", settle=False)
     ines.dialog("retention").months.setValue(1)
     ines.press("retention.ok", settle=False)

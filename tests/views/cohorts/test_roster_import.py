@@ -8,13 +8,12 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.client.cohorts.cohorts import link_cohort
 from lms_desktop.client.courses.course import create_course, list_courses, unenrol
-from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.people.people import list_accounts
-from lms_desktop.client.session import Role
+from lms_desktop.client.rollover.planning import RolloverChoices
+from lms_desktop.client.rollover.starting import preview_rollover, start_next_year
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import Course, list_members
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.shell.inbox import route_for_item
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
@@ -41,9 +40,11 @@ def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_
     ines, path = open_app("A").sign_in("ines"), tmp_path / "7b.csv"
     session, roster = ines.window.session, "First name,Last name,Email,House\nNils,Holm,nils@x.org,7B\n"
     open_roster(ines, path, roster + "Ada,Berg,,7B\n")
-    ines.wait_for_text("Choose a default role")
-    assert not ines.find("import.ok").isEnabled()
-    ines.find("import.default_role").setCurrentText("Student")
+    ines.wait_for_text("Columns that are not imported: House.")
+    assert ines.find("import.default_role").currentText() == "Student"
+    assert "Full name" not in ines.visible_text()
+    assert not ines.find("import.tabs").tabBar().isVisible()
+    ines.press("import.columns")
     ines.find("import.classes").setCurrentText("House")
     assert find_label_problems(ines.dialog("import")) == []
     ines.press("import.ok")
@@ -135,10 +136,10 @@ def test_enrol_finds_a_class_by_name_and_enrols_it(open_app) -> None:
     assert course in omar.run(session.query(list_cohorts))[0].courses
 
 
-NEXT_YEAR = "Name,Class,Role\nMia Larsen,11A,student\nNils Holm,10A,student\nAda Berg,10B,student\n"
+NEXT_YEAR = "Name,Class,Role,Login\nMia Larsen,11A,student,mia\nNils Holm,10A,student\nAda Berg,10B,student\n"
 
 
-def test_next_year_s_roster_names_the_courses_and_offers_to_archive_them(open_app, tmp_path: Path) -> None:
+def test_next_year_s_roster_is_refused_until_that_year_is_chosen(open_app, tmp_path: Path) -> None:
     ines = open_app("A").sign_in("ines")
     session = ines.window.session
     course = ines.run(list_courses(session))[0]
@@ -147,48 +148,45 @@ def test_next_year_s_roster_names_the_courses_and_offers_to_archive_them(open_ap
         ines.run(unenrol(session, course=course.course, student=student))
     ines.run(link_cohort(session, course=course.course, cohort=cohort.cohort))
     before = ines.run(session.query(list_members, course.course))
+    ines.run(start_next_year(session, ines.run(preview_rollover(session, RolloverChoices(finish=False)))))
     open_roster(ines, tmp_path / "next.csv", NEXT_YEAR)
+    ines.wait_for_text("replaces most of the students")
+    assert not ines.find("import.ok").isEnabled()
+    ines.find("import.regroups").setChecked(True)
     ines.wait_for_text(f"Students leave {course.content.title}")
+    ines.wait_until(ines.find("import.ok").isEnabled)
+    ines.find("import.tabs").setCurrentIndex(1)
+    ines.press("import.departed.all")
     ines.press("import.ok")
-    change = ines.find("grade_changes.table").rows.rows[0]
-    assert (change.name, change.title, change.total_before) == ("Mia Larsen", course.content.title, "")
+    changes = ines.find("grade_changes.table").rows.rows
+    assert ("Mia Larsen", course.content.title, "") in [
+        (row.name, row.title, row.total_before) for row in changes
+    ]
     ines.press("grade_changes.cancel")
-    ines.press("import.review")
-    courses = ines.find("import.archive")
-    for row in range(courses.count()):
-        courses.item(row).setCheckState(Qt.CheckState.Checked)
+    ines.find("import.year").setCurrentIndex(1)
+    year = ines.find("import.year").currentText()
+    assert not ines.find("import.departed.choices").selected_people()
     ines.press("import.ok")
     ines.wait_until_closed("import")
     assert ines.run(session.query(list_members, course.course)) == before
-    ines.find("invitations.class").setCurrentText("10B")
+    ines.find("invitations.class").setCurrentText(f"10B ({year})")
     assert [row.name for row in ines.find("invitations.table").rows.rows] == ["Ada Berg"]
 
 
-def test_year_end_continues_in_another_window_and_asks_about_a_reused_username(
-    open_app, tmp_path: Path
-) -> None:
+def test_import_asks_about_a_reused_username(open_app, tmp_path: Path) -> None:
     ines = open_app("A").sign_in("ines")
     ines.press("nav.people")
-    ines.press("people.year_end")
-    assert find_label_problems(ines.dialog("year_end")) == []
-    ines.press("year_end.ok")
-    ines.close()
-
-    ines = open_app("B").sign_in("ines")
-    ines.press("nav.people")
-    ines.wait_for_text("Import the new roster")
     open_roster(ines, tmp_path / "next.csv", "Name,Login,Class,Role\nMia Gomez,mia,7A,student\n")
     ines.wait_for_text("0 new, 0 changed")
     ines.press("import.different")
     ines.wait_for_text("1 new, 0 changed")
     ines.press("import.ok")
     assert [row.username for row in ines.find("invitations.table").rows.rows] == ["mia.gomez"]
-    ines.wait_until(lambda: "Import the new roster" not in ines.visible_text())
 
-    omar = open_app("A").sign_in("omar")
-    item = next(
-        item for item in omar.run(load_inbox(omar.window.session)) if item.kind is InboxKind.COPY_COURSE
-    )
-    omar.window.shell.navigate(route_for_item(item, Role.INSTRUCTOR))
-    omar.press("course.copy")
-    omar.dialog("copy_dialog")
+
+def test_a_list_without_a_heading_keeps_its_first_student(open_app, tmp_path: Path) -> None:
+    ines = open_app("A").sign_in("ines")
+    open_roster(ines, tmp_path / "names.csv", "Achieng Odhiambo\nBaraka Mwangi\nChebet Kiprop\n")
+    ines.wait_for_text("3 new")
+    ines.press("import.has_headings")
+    ines.wait_for_text("2 new")

@@ -243,7 +243,7 @@ def test_teaching_administrator_sees_messages_and_assignments(omar: Actor, open_
     ines.wait_until(lambda: InboxKind.QUESTION in {item.kind for item in ines.window.shell.inbox})
     ines.wait_for_text("May I hand in late?")
     ines.wait_for_text("Essay & notes")
-    assert "computers online" in ines.visible_text(), "the administrator's tiles must still be shown"
+    assert "Quick actions" in ines.visible_text(), "the administrator's cards must still be shown"
     assert find_accessibility_problems(ines.window) == []
     ines.press_keys("Ctrl+7")
     ines.settle()

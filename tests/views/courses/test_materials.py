@@ -106,12 +106,9 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
         return omar.page.findChild(QWidget, f"course.material.{ids[title]}").accessibleName()
 
     omar.run(tutor.get_tutor_state(session, course=course))  # starts the worker now
-    expected = ["Tutor: indexed", "Tutor: not indexed", "Tutor: not indexed"]
-    omar.wait_until(
-        lambda: all(
-            text in status(title) for title, text in zip(("stacks", "locked", "cat"), expected, strict=True)
-        )
-    )
+    omar.wait_until(lambda: all("Tutor: not indexed" in status(title) for title in ("locked", "cat")))
+    omar.wait_until(lambda: omar.page._labels.index_statuses[ids["stacks"]].state.name == "INDEXED")
+    assert "Tutor" not in status("stacks")
     assert "password-protected" in status("locked")
     assert "file type" in status("cat")
 

@@ -106,6 +106,7 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
         grading=GradingType.COMPLETION,
         scale=PointScale(7, 2),
         selected_only=True,
+        allows_partners=True,
         opens=now_ms() // DAY * DAY + 8 * DAY + 7000,
         closes=now_ms() // DAY * DAY + 10 * DAY + 7000,
     )

@@ -11,10 +11,10 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import sign_in
-from tests.support.terms import define_terms
+from tests.support.terms import define_terms, save_old_override
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gradebook_page import enter, mia
+from tests.views.gradebook_page import mia
 
 
 def open_gradebook(actor: Actor) -> int:
@@ -51,7 +51,7 @@ def choose(actor: Actor, name: str, text: str) -> None:
 
 def test_administrator_defines_repeats_deletes_and_restores_terms(open_app) -> None:
     ines = open_app("A").sign_in("ines")
-    ines.window.shell.navigate(Route("settings"))
+    ines.window.shell.navigate(Route("school_settings"))
 
     def save() -> dict[int, str]:
         ines.press("terms.ok")
@@ -66,8 +66,9 @@ def test_administrator_defines_repeats_deletes_and_restores_terms(open_app) -> N
     ines.press("terms.ok")
     ines.wait_for_text("A term must end before the next one starts.")
     start.setDate(start.date().addDays(1))
+    this_year = start.date()
     ines.press("terms.next_year")
-    assert ines.find("terms.3.first").date() == ines.find("terms.1.first").date().addDays(364)
+    assert this_year.daysTo(ines.find("terms.1.first").date()) in (52 * 7, 53 * 7)
     assert find_label_problems(ines.dialog("terms")) == []
     terms = save()
     assert list(terms.values()) == ["Term 1", "Term 2", "Term 1", "Term 2"]
@@ -116,20 +117,19 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     omar.wait_until(lambda: mia(omar).percent == 8400)  # 0.4 × 90 + 0.6 × 80
     assert "not in any term" not in omar.visible_text()
 
+    omar.run(save_old_override(omar.window.session, course, spring.id, mia(omar).student, 6500))
     choose(omar, "gradebook.term", "Spring")
     omar.choose_menu_item("gradebook.more", "gradebook.more.add")
     omar.type("column_dialog.title", "Oral")
     omar.press("column_dialog.ok")
     omar.wait_until_closed("column_dialog")
-    columns = ["Participation / Out of 10", "Oral / Out of 10", "Spring override / % or grade"]
-    omar.wait_until(lambda: list(shown(omar))[1:-2] == ["Total / Spring", *columns] and mia(omar).terms)
+    columns = ["Participation / Out of 10", "Oral / Out of 10", "Spring override / See Term grades"]
+    omar.wait_until(lambda: list(shown(omar)) == ["Total / Spring", *columns] and mia(omar).terms)
     select(omar, columns[1])
     QGuiApplication.clipboard().setText("4\t70")
-    omar.press_keys("Ctrl+V")
+    omar.press_keys("Ctrl+V")  # The 70 is refused, because an earlier override can only be cleared here.
     omar.press("paste_grades.ok")
     omar.wait_until_closed("paste_grades")
-    omar.wait_until(lambda: select(omar, columns[2]) == "70%")
-    enter(omar, "65")
     omar.wait_until(lambda: select(omar, columns[2]) == "65%")
     omar.press("gradebook.release")
     omar.press("release_column.ok")
@@ -139,7 +139,7 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     omar.wait_for_text("Grades for Mia Larsen")
     omar.window.shell.go_back()
     omar.settle()
-    assert list(shown(omar))[1:-2] == ["Total / Spring", *columns]
+    assert list(shown(omar)) == ["Total / Spring", *columns]
     omar.page.save_reports(tmp_path)
     omar.press("grade_reports.ok")
     omar.wait_until_closed("grade_reports")
@@ -185,3 +185,27 @@ def test_status_line_is_readable_on_a_laptop_with_terms(open_app) -> None:
     omar.settle()
     assert omar.find("gradebook.term_grades").isVisible()
     assert omar.page._status.text() == omar.page._status.full_text
+
+
+def test_gradebook_opens_on_the_current_term_with_one_total(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    omar.run(define_terms(omar.run(sign_in(omar.school, "ines"))))
+    course = open_gradebook(omar)
+
+    def other_than_grades() -> list[str]:
+        return [heading for heading in shown(omar) if "Out of" not in heading]
+
+    assert other_than_grades() == ["Total / Autumn"]
+    choose(omar, "gradebook.term", "Whole year")
+    totals = [f"Total / {name}" for name in ("Whole year", "Autumn", "Spring", "Summer")]
+    assert other_than_grades() == totals
+    select(omar, list(shown(omar))[-1])
+    QGuiApplication.clipboard().setText("4\t70")
+    omar.press_keys("Ctrl+V")
+    omar.wait_for_text("do not fit in the gradebook")
+
+    omar.choose_menu_item("gradebook.more", "gradebook.more.extras")
+    omar.window.shell.navigate(Route("course_grades", course, item=mia(omar).student))
+    omar.window.shell.go_back()
+    omar.settle()
+    assert other_than_grades() == [*totals, "Final override / % or grade", "Read", "Username"]

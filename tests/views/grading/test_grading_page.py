@@ -13,6 +13,7 @@ from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu, QPushButton
 
+from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
@@ -719,7 +720,8 @@ def test_grades_are_released_only_to_the_selected_students(grader: Actor, scenar
     assert dialog.submit_button.text() == "&Release 2 grades"
     grader.press("release.none", settle=False)
     assert not dialog.submit_button.isEnabled()
-    for number in (0, 1, 2):  # the second has no checkbox
+    assert [line.row.student for line in table.rows.rows] == [rows[0].student, rows[2].student]
+    for number in (0, 1):
         centre = table.visualRect(table.rows.index(number, 0)).center()
         QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=centre)
     assert dialog.submit_button.text() == "&Release 2 grades"
@@ -728,6 +730,8 @@ def test_grades_are_released_only_to_the_selected_students(grader: Actor, scenar
     grader.press("release.ok", settle=False)
     grader.wait_until_closed("release")
     assert [row.released is not None for row in committed_rows(grader, scenario)] == [True, True, False]
+    listing = grader.run(load_submission_list(grader.window.session, assignment=rows[0].assignment))
+    assert sorted(listing.state(row).name for row in listing.statuses) == ["DRAFT", "GRADED", "GRADED"]
 
 
 def test_staff_message_one_student_or_those_who_have_not_submitted(

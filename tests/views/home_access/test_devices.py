@@ -27,6 +27,7 @@ def visit(actor: Actor, route: Route) -> None:
 
 
 def show_code(mia: Actor) -> str:
+    mia.find("settings.more").setChecked(True)
     mia.press("settings.pair")
     mia.type("pair.passphrase", "a guess")
     mia.press("pair.ok", settle=False)
@@ -41,7 +42,7 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
 ) -> None:
     ines = open_app("A").sign_in("ines")
     admin = ines.page.session
-    visit(ines, Route("settings"))
+    visit(ines, Route("school_settings"))
     ines.press("settings.access")
     for limit in ("steal the keys", "can read tutor messages", "Domain administrators"):
         ines.wait_for_text(limit)
@@ -83,6 +84,7 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     ines.press("devices.remove")
     ines.press("devices.remove_ask.ok", settle=False)
     ines.wait_for_text("No devices.")
+    mia.find("settings.more").setChecked(True)
     mia.press("settings.devices")
     mia.wait_for_text("No devices.")
 

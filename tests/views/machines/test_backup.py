@@ -5,9 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.backup.folder import list_backups
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.drives import show_as_removable
+from tests.support.drives import stick as stick
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -42,13 +45,11 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
 
     ines.type("backup.folder", str(tmp_path / "missing"))
     ines.press("backup.save", settle=False)
-    ines.press("backup.now", settle=False)
     ines.wait_until(lambda: "Cannot access the backup folder" in page._failure.text())
 
     ines.type("backup.folder", str(share))
     ines.press("backup.save", settle=False)
     ines.wait_until(lambda: not page._failure.text())
-    ines.press("backup.now", settle=False)
     ines.wait_until(lambda: "1 person" in page._contents.text() and len(page.table.rows.rows) == 1)
     assert page.table.isVisible()
     assert not page._empty_label.isVisible()
@@ -56,6 +57,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     ines.press("backup.check", settle=False)
     ines.wait_until(lambda: "is intact" in page._verify_result.text())
     assert page._warning.isHidden()
+    assert "own disk" in page._incomplete.text()
 
     new = Actor(single_node_school, run, "N")
     new.press("welcome.restore", settle=False)
@@ -76,5 +78,33 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     new.sign_in("ines")
     assert new.window.session is not None
     assert new.find("nav.backup")
+    for actor in (ines, new):
+        actor.close()
+
+
+def test_stick_backup_outlasts_the_lock_and_a_new_computer_finds_it(
+    single_node_school: DemoSchool, run: Runner, stick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    show_as_removable(monkeypatch)
+    ines = Actor(single_node_school, run, "A").sign_in("ines")
+    ines.choose_menu_item("header.person", "header.backup")
+    ines.press("stick_backup.ok", settle=False)
+    ines.wait_for_text("No USB stick was found")
+    show_as_removable(monkeypatch, stick)
+    drive = ines.find("stick_backup.drive")
+    ines.wait_until(lambda: drive.currentText() == str(stick))
+    ines.press("stick_backup.ok", settle=False)
+    ines.wait_for_text("You can now eject and remove the stick")
+
+    ines.press("stick_backup.ok", settle=False)
+    ines.lock()
+    ines.wait_until(lambda: len(list_backups(stick)) == 2)
+    ines.unlock("ines")
+    ines.wait_for_text("You can now eject and remove the stick")
+
+    new = Actor(single_node_school, run, "N")
+    new.press("welcome.restore", settle=False)
+    new.wait_for_text(str(stick))
+    assert new.find("restore.start").isEnabled()
     for actor in (ines, new):
         actor.close()

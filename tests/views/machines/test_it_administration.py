@@ -40,11 +40,12 @@ def press_dialog_keys(actor: Actor, dialog: str, sequence: str) -> None:
     QTest.keySequence(widget.focusWidget() or widget, sequence)
 
 
-@pytest.mark.smoke
+@pytest.mark.usefixtures("cluster")
 def test_sole_administrator_sees_warning(ines: Actor) -> None:
     ines.wait_for_text("You are the only administrator.")
 
 
+@pytest.mark.smoke
 def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     ines.press("nav.machines")
     table = ines.page.table
@@ -58,7 +59,7 @@ def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     ines.press_keys("Alt+S")
     dialog = ines.dialog("shutdown_check")
     assert "Yes, all work is synced." in dialog.answer.text()
-    assert "Leave the storage computers on: PC-02 <b>" in dialog.stay_on.text()
+    assert not dialog.stay_on.isVisible(), "a school's only computer need not stay on"
     press_dialog_keys(ines, "shutdown_check", "Return")
     ines.wait_until_closed("shutdown_check")
     overview = ines.freeze_page()._overview
@@ -217,21 +218,22 @@ def test_changing_school_name_and_zone_preserves_due_dates(ines: Actor, open_app
         ("Hill <b>School</b>", "Pacific/Auckland", "Call the nurse: 555 0142"),
         (name, zone, ""),
     ):
-        ines.press("nav.settings")
-        ines.press_keys("Alt+O")
+        ines.press("nav.school_settings")
         ines.type("school.name", new_name)
         ines.find("school.zone").setCurrentText("Mars/Olympus")
+        ines.page.tabs.setCurrentIndex(2)
         ines.find("school.safety_message").setPlainText(safety_message)
-        dialog = ines.dialog("school")
         assert ines.find("school.safety_preview").text() == (safety_message or DEFAULT_SAFETY_MESSAGE), (
             "preview is out of date"
         )
-        assert find_label_problems(dialog) == []
-        press_dialog_keys(ines, "school", "Ctrl+Return")
-        ines.wait_until(lambda current=dialog: "is not a valid time zone" in ines.visible_text(current))
+        assert find_label_problems(ines.page) == []
+        ines.page.tabs.setCurrentIndex(0)
+        ines.press_keys("Ctrl+Return")
+        ines.wait_for_text("is not a valid time zone")
         ines.find("school.zone").setCurrentText(new_zone)
-        press_dialog_keys(ines, "school", "Ctrl+Return")
-        ines.wait_until_closed("school")
+        ines.press_keys("Ctrl+Return")
+        ines.settle()
+        ines.press("nav.settings")
         for actor in (ines, mia):
             actor.wait_for_text(new_name)
             assert actor.window.session.safety_message == safety_message
@@ -295,6 +297,8 @@ def test_automatic_storage_computers_are_reported_until_confirmed(ines: Actor) -
     ines.press("machines.keep_storage")
     ines.wait_until(lambda: "automatically" not in ines.visible_text())
     assert sum(row.storage_node for row in ines.page.table.rows.rows) == 3
+    ines.press("machines.shutdown_check")
+    ines.wait_for_text("Leave the storage computers on: A, B, C")
 
 
 def test_guest_file_is_reported_30_days_before_it_expires(ines: Actor, tmp_path: Path) -> None:

@@ -55,7 +55,6 @@ def test_added_person_can_redeem_invitation_in_either_sign_in_form(
     ines.choose_file(tmp_path / "invitations.pdf")
     ines.wait_for_text("Saved to ")
     assert (tmp_path / "invitations.pdf").exists()
-    ines.press("invitations.cancel", settle=False)
     ines.wait_until_closed("invitations")
     ines.wait_until(lambda: "lena" in [row.username for row in ines.page.table.rows.rows])
 
@@ -189,7 +188,7 @@ def test_import_continues_after_dialog_closes_and_session_locks(
 def test_invalid_roster_file_shows_error(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.people")
     wrong = tmp_path / "wrong.csv"
-    wrong.write_text("a,b\n")
+    wrong.write_text("name,class\n")
     ines.page.import_file(wrong)
     ines.wait_until(lambda: ines.window.toasts.open_toasts())
     (toast,) = ines.window.toasts.open_toasts()

@@ -14,6 +14,7 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.demo.content.plan import seed_light_week
@@ -23,7 +24,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
-from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.plan.plan_list import ITEM_MIME_TYPE
 from lms_desktop.views.widgets.common import ScrollPage
@@ -259,7 +260,7 @@ def test_founder_creates_and_teaches_a_course(open_app) -> None:
     ines.type("course_dialog.code", "PHY")
     ines.find("course_dialog.colour").setCurrentText("Green")
     submit(ines, "course_dialog")
-    ines.press("course.add_section")
+    add_item(ines, "Section")
     ines.type("section_dialog.title", "Forces")
     submit(ines, "section_dialog")
     assert (outline(ines), course_details(ines).row.content.colour) == ("FORCES", 2)
@@ -320,3 +321,15 @@ def test_a_section_counts_neither_items_nor_drafts_among_its_subheadings(omar: A
     subheading = Section("Homework", is_subheading=True)
     omar.run(drafts.save_draft(omar.window.session, course=omar.page.course_id, content=subheading))
     assert "1 item, 1 draft," in row_of(omar, "ONE").main.accessibleName()
+
+
+def test_plan_opens_at_the_section_whose_work_is_due_next(omar: Actor, open_app) -> None:
+    session = omar.window.session
+    course_id = omar.page.course_id
+    for section, days in (("PAST", -5), ("NOW", 2), ("LATER", 9)):
+        fill(omar, f"{section} a b c d e f")
+        work = Assignment("Essay", "", None, now_ms() + days * DAY, session.zone, 1000)
+        omar.run(drafts.publish(session, course=course_id, content=work))
+    mia = visit(open_app("A").sign_in("mia"), course_id)
+    top_row, _offset = mia.page.list.view.position
+    assert mia.page.plan.find(top_row).title == "NOW"

@@ -20,7 +20,6 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from tests.support.exams import open_exam
 from tests.views.actor import Actor
 from tests.views.quizzes.results_page import confirm, mias_row, previewed, released_points
@@ -86,10 +85,9 @@ def test_changing_the_locale_of_a_course_is_previewed(omar: Actor, mia: Session)
 def test_changing_the_schools_locale_waits_for_the_instructor(open_app, omar: Actor, mia: Session) -> None:
     release_zero(omar, mia)
     admin = open_app("A").sign_in("ines")
-    dialog = SchoolSettingsDialog(admin.page, admin.page.context, lambda: None)
-    dialog.open()
-    dialog.language.set_tag("pt_BR")
-    confirm(admin, "school")
+    admin.press("nav.school_settings")
+    admin.page.language.set_tag("pt_BR")
+    admin.press("school.ok")
     omar.wait_for_text("1 attempt would score differently now")
     assert mias_row(omar).points == "0"
     omar.press("monitor.regrade", settle=False)

@@ -454,9 +454,7 @@ def test_release_warns_about_answers_that_cannot_be_rescored(
     omar.wait_for_text("their grades may be out of date")
 
 
-def test_demo_has_a_practice_quiz_and_its_titles_fit_my_submissions(
-    school, run, mia: Session, open_app
-) -> None:
+def test_demo_has_a_practice_quiz_and_its_titles_fit_my_work(school, run, mia: Session, open_app) -> None:
     staff, *students = [run(open_session(school, name)) for name in ("omar", "yusuf", "zofia")]
     course = next(row.course for row in run(list_courses(staff)) if "Algorithms" in row.content.title)
     run(seed_quizzes(staff, students, course, NO_DUE_DATE))
@@ -464,12 +462,12 @@ def test_demo_has_a_practice_quiz_and_its_titles_fit_my_submissions(
     assert run(start_attempt(mia, row.assignment)).question_set.answer_key is not None
     yusuf = open_app("A").sign_in("yusuf")
     yusuf.window.resize(1366, 768)
-    yusuf.press("nav.my_submissions")
+    yusuf.press("nav.grades")
     table = yusuf.page.table
     width, flags = (
         table.columnWidth(0) - CELL_EXTRA_WIDTH,
         Qt.TextFlag.TextWordWrap if table.wordWrap() else 0,
     )
-    needed = table.fontMetrics().boundingRect(0, 0, width, 0, flags, table.rows.rows[0].name)
+    needed = table.fontMetrics().boundingRect(0, 0, width, 0, flags, row.content.title)
     assert needed.width() <= width
     assert needed.height() <= table.rowHeight(0)

@@ -98,6 +98,10 @@ def test_exam_mode_applies_in_every_window_and_keeps_safety_help(
         assert actor.page.objectName() == "page.attempt"
         assert actor.window.isFullScreen()
         assert actor.window.shell.sidebar.isHidden()
+    other.press_keys("F1")
+    other.wait_for_text("Help is not available during an exam")
+    assert other.window.findChild(QPushButton, "help.ok") is None
+    assert other.window.findChild(QPushButton, "header.help").isHidden()
     other.press("attempt.help")
     other.find("attempt.safety.tell")
     other.window.showNormal()

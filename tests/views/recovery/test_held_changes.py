@@ -34,7 +34,7 @@ def test_only_the_selected_change_is_accepted(open_app) -> None:
     ines.press("header.held_changes")
     dialog = ines.find("held_changes")
     ines.wait_until(lambda: "Points: 4 → 7" in dialog.content.toPlainText())
-    assert "Anyone who knew the old passphrase" in ines.visible_text(dialog)
+    assert "Anyone who knew an old passphrase" in ines.visible_text(dialog)
     ines.press("held_changes.ok")
     ines.wait_until(lambda: "Points: 7 → 10" in dialog.content.toPlainText())
     ines.press("held_changes.discard")

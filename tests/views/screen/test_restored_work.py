@@ -16,7 +16,6 @@ from tests.client.folders import write_tree
 from tests.views.actor import Actor, OpenApp
 from tests.views.course_page import open_new_page
 from tests.views.coursework.pages import open_coursework
-from tests.views.forms import escape
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish
 from tests.views.student_work import listed_files
@@ -75,7 +74,7 @@ def test_files_added_to_a_chosen_folder_are_picked_up(open_app: OpenApp, tmp_pat
     zofia.page.submit_panel.selection.add_files([project])
     zofia.find("submission.files").select("p/diary.txt")
     zofia.press("submission.remove")
-    navigate(zofia, "my_submissions")
+    navigate(zofia, "grades")
     write_tree(project, "lib/util.py __pycache__/main.pyc")
     navigate(zofia, "assignment", assignment)
     zofia.find("submission.submit")
@@ -146,6 +145,5 @@ def test_sign_out_warns_of_unsubmitted_text_for_second_version(open_app: OpenApp
     zofia.page.submit_panel.selection.add_files([write_tree(tmp_path / "p", "a.py")])
     for name in ("submission.submit", "submission.resubmit", "submission.text"):
         zofia.press(name, settle=False)
-    zofia.type("text_entry.text", "Mars")
-    escape(zofia.dialog("text_entry"))
+    zofia.type("submission.answer", "Mars")
     sign_out(zofia, "Not submitted yet: Planets")

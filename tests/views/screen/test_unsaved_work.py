@@ -44,7 +44,10 @@ WITHOUT_AUTOSAVE = {
     "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
     "CheckCardDialog": "a search box",
-    "SplitPagesDialog": "one number",
+    **dict.fromkeys(("CoefficientDialog", "SplitPagesDialog"), "one number"),
+    "CloseTermDialog": "chooses the term to close, which must be decided each time",
+    "StickBackupDialog": "chooses one of the drives that are plugged in",
+    "YearSetupDialog": "read-only",
     **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "AppointmentDialog": "nobody is signed in, so there is no key to encrypt an autosave with",
     "CrashDialog": "read-only",
@@ -208,25 +211,25 @@ def test_chosen_files_stay_and_are_marked_until_submitted(open_app: OpenApp, tmp
     assignment = publish(zofia)
     navigate(zofia, "assignment", assignment)
     zofia.press("submission.text")
-    zofia.type("text_entry.text", "Mars")
-    zofia.press("text_entry.ok")
+    zofia.type("submission.answer", "Mars")
+    zofia.press("submission.attach")
     zofia.find("submission.submit")
     zofia.page.submit_panel.selection.add_files([write(tmp_path / f"{number}.txt") for number in range(9)])
-    navigate(zofia, "my_submissions")  # while they are being checked
+    navigate(zofia, "grades")  # while they are being checked
     navigate(zofia, "assignment", assignment)
     zofia.wait_for_text("10 files")
     zofia.settle()
     submit = zofia.find("submission.submit")
     assert submit.visibleRegion().boundingRect() == QRect(QPoint(), submit.size())
     zofia.type("submission.note", "Sorry")
-    navigate(zofia, "my_submissions")
+    navigate(zofia, "grades")
     assert zofia.window.shell.status.text().strip() == "Not submitted yet"
     zofia.window.closeEvent(CloseButtonClick())
     zofia.press("reminder.cancel")
     zofia.wait_for_text("10 files")
     private = zofia.window.session.private_dir
     sign_out(zofia, "Not submitted yet: Planets")
-    assert not list(private.rglob("*.pdf"))
+    assert not list(private.rglob("answer.txt"))
     zofia.sign_in("zofia")
     navigate(zofia, "assignment", assignment)
     zofia.wait_for_text("10 files")
@@ -368,7 +371,7 @@ def test_errors_are_dismissed_when_resolved(open_app: OpenApp) -> None:
             InvalidInputError("Damaged."),
             lambda: zofia.run(zofia.page.tasks.start(asyncio.sleep(0), key="open")),
         ),
-        (InvalidInputError("Damaged."), lambda: navigate(zofia, "my_submissions")),
+        (InvalidInputError("Damaged."), lambda: navigate(zofia, "grades")),
     ):
         zofia.run(zofia.page.tasks.start(fail(error), key="open"))
         assert zofia.window.toasts.open_toasts()

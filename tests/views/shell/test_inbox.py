@@ -1,4 +1,4 @@
-"""The inbox badge, keyboard navigation and desktop notifications."""
+"""The dashboard's notifications, and desktop notifications."""
 
 from __future__ import annotations
 
@@ -7,36 +7,46 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.inbox import InboxItem, InboxKind
+from lms_desktop.client.messages.sending import message_students
 from lms_desktop.client.session import Role
 from lms_desktop.views.shell import inbox as notifier_module
-from lms_desktop.views.shell.inbox import KIND_LABELS, DesktopNotifier, route_for_item
+from lms_desktop.views.shell.inbox import KIND_LABELS, DesktopNotifier, build_entries, route_for_item
 from lms_desktop.views.shell.shell import PAGES
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.school import open_session
 
 FEEDBACK = InboxItem(InboxKind.FEEDBACK, "f1", "Feedback on “Essay”", "History", 5, 7)
 MATERIAL = InboxItem(InboxKind.MATERIAL, "m1", "New material: “Maps”", "History", 6, 8)
 
 
-def test_badge_counts_items_and_enter_opens_one(open_app) -> None:
+def test_badge_counts_notifications_and_enter_opens_one(open_app) -> None:
     mia: Actor = open_app("B").sign_in("mia")
-    button, count = mia.window.shell.inbox_button, len(mia.window.shell.inbox)
-    assert count
-    assert button.accessibleName() == f"Inbox, {count} unread"
-    assert mia.window.shell.inbox_badge.text() == str(count)
-    mia.press_keys("Ctrl+I")
-    dialog = mia.dialog("inbox")
-    mia.wait_until(lambda: not dialog.tasks.running)
-    assert find_label_problems(dialog) == []
-    assert dialog.items.hasFocus()
-    target = next(item for item in dialog.items.rows.rows if item.kind == InboxKind.MATERIAL)
-    dialog.items.select(target.key)
-    QTest.keyClick(dialog.items, Qt.Key.Key_Return)
-    mia.wait_until_closed("inbox")
-    assert mia.page.objectName() == "page.material"
-    mia.wait_until(lambda: target.key not in {item.key for item in mia.window.shell.inbox})
+    student = mia.window.session
+    badge = mia.window.shell.sidebar.badges["student"]
+    count = int(badge.text())
+    omar = mia.run(open_session(mia.school, "omar"))
+    course_id = mia.run(list_courses(student))[0].course
+    mia.run(message_students(omar, course=course_id, students=[student.person.number], text="Well?"))
+    mia.wait_for_text("Omar Haddad sent you a message")
+    mia.settle()
+    assert int(badge.text()) == count + 1
+    assert find_label_problems(mia.page) == []
+    QTest.keyClick(mia.find("dashboard.notification.0"), Qt.Key.Key_Return)
+    mia.settle()
+    assert "Omar Haddad" in mia.page.threads.model().index(0, 0).data()
+    mia.wait_until(lambda: int(badge.text()) == count)
+
+
+def test_notifications_start_with_errors_and_repeat_no_other_card() -> None:
+    rejected = InboxItem(InboxKind.REJECTED, "r1", "Rejected", "History", 1)
+    required = InboxItem(InboxKind.DISCUSSION, "d1", "Debate", "History", 2, 9)
+    voluntary = InboxItem(InboxKind.DISCUSSION, "d2", "Ideas", "History", 3, 10, is_voluntary=True)
+    entries = build_entries([MATERIAL, FEEDBACK, voluntary, required, rejected], Role.STUDENT)
+    assert [entry.item for entry in entries if entry.is_notification] == [rejected, FEEDBACK, voluntary]
 
 
 def test_instructor_inbox_lists_unanswered_question(open_app) -> None:
@@ -57,7 +67,8 @@ def test_every_inbox_kind_has_label_and_route(kind: InboxKind) -> None:
     for role in Role:
         route = route_for_item(InboxItem(kind, "k", "t", "a", 1, 2, 3), role)
         assert route is None or route.name in PAGES
-        assert (route is None) == (kind in (InboxKind.UNSYNCED, InboxKind.REJECTED, InboxKind.RECOVERY_KIT))
+        without_page = (InboxKind.UNSYNCED, InboxKind.REJECTED, InboxKind.RECOVERY_KIT, InboxKind.YEAR_SETUP)
+    assert (route is None) == (kind in without_page)
 
 
 class FakeTray:

@@ -47,11 +47,10 @@ def test_next_person_inherits_nothing(
     documents.mkdir()
     monkeypatch.setattr(QStandardPaths, "writableLocation", lambda location: str(tmp_path / location.name))
     app = open_app("A").sign_in("ines")
-    app.press("nav.settings")
-    app.press("settings.school")
+    app.press("nav.school_settings")
+    app.page.tabs.setCurrentIndex(1)
     app.find("school.student_idle").setCurrentText("After 2 minutes")
     app.press("school.ok")
-    app.wait_until_closed("school")
     assert app.window.session.idle_minutes == 10
     for name in ("recovery-kit.pdf", "invitations.pdf"):
         (documents / name).write_text(name)
@@ -78,7 +77,9 @@ def test_next_person_inherits_nothing(
     assert session.idle_minutes == 2
     temporary = app.run(temp_files.create_temp_folder(session, temp_files.GENERATED_PREFIX))
     clipboard.setText("an answer")
-    app.press_keys("Ctrl+Shift+L")
+    assert "header.lock" not in [action.objectName() for action in app.find("header.person").menu().actions()]
+    app.press_keys("Ctrl+L")
+    app.press("lock.switch", settle=False)
     app.wait_until(lambda: session.locked)
     assert clipboard.text() == ""
     app.sign_in("zofia")

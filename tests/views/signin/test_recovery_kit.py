@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtPrintSupport import QPrintDialog
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QFileDialog, QWidget
 
 from lms_desktop.client.files.printouts import RecoveryKitText
@@ -44,6 +45,19 @@ def test_handwritten_copy_is_checked_in_full_and_nothing_is_saved(
     assert not key.isVisible()
     assert is_accepted(dialog, run, KEY.lower())
     assert not list(tmp_path.rglob("*.pdf"))
+
+
+def test_typing_continues_only_when_the_whole_key_matches(dialog: RecoveryKitDialog, run: Runner) -> None:
+    accepted = []
+    dialog.accepted.connect(lambda: accepted.append(True))
+    field = find(dialog, "kit.typed")
+    for wrong in ("FFFF0-GGGG1", KEY.replace("B", "8"), KEY[:-1]):
+        field.clear()
+        QTest.keyClicks(field, wrong)
+        run.until(lambda: not dialog.tasks.running)
+        assert not accepted
+    QTest.keyClicks(field, KEY[-1])
+    run.until(lambda: accepted)
 
 
 @pytest.mark.parametrize("action", ["kit.save", "kit.print"])

@@ -133,14 +133,14 @@ def test_student_pin_requires_school_setting(open_app) -> None:
     ines, mia = open_app("A").sign_in("ines"), open_app("B").sign_in("mia")
 
     def allow(on: bool) -> None:
-        ines.press("nav.settings")
-        ines.press("settings.school", settle=False)
-        ines.dialog("school").pins.setChecked(on)
-        ines.press("school.ok", settle=False)
-        ines.wait_until_closed("school")
+        ines.press("nav.school_settings")
+        ines.page.pins.setChecked(on)
+        ines.press("school.ok")
         mia.wait_until(lambda: mia.window.session.can_use_pin is on)
 
     mia.press("nav.settings")
+    assert "Security" not in mia.visible_text()
+    mia.press("settings.more")
     assert not mia.page.pin.isVisible()
     assert "PIN" not in mia.visible_text()
     allow(True)

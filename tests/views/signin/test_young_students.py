@@ -10,7 +10,6 @@ from lms_desktop.client.people import people
 from lms_desktop.client.signin import UsedInvitationError
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.trust.wordlist import words_as_digits
-from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from tests.support.accounts import add_instructor, reset, sign_in_again
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import sign_out
@@ -79,12 +78,13 @@ def test_only_a_student_can_be_reset_and_only_by_their_own_staff(school: DemoSch
 
 def test_invitation_stays_the_passphrase_of_students_only(open_app: OpenApp) -> None:
     app = open_app("A").sign_in("ines")
-    SchoolSettingsDialog(app.window, app.page.context, lambda: None).open()
+    app.press("nav.school_settings")
+    app.page.tabs.setCurrentIndex(1)
     app.wait_for_text("read that student's work and sign as them")
     app.press("school.keep_codes")
     app.press("school.ok", settle=False)
     app.reauthenticate()
-    app.wait_until_closed("school")
+    app.wait_for_text("School settings saved")
     sign_out(app)
     admin = app.run(open_session(app.school, "ines"))
     student = app.run(reset(admin, "mia"))

@@ -213,9 +213,13 @@ def test_receipt_updates_automatically_when_durable(open_app, monkeypatch: pytes
     actor.wait_for_text("Synced to")
     actor.settle()
     monkeypatch.setattr(receipts, "load_receipt", stale_receipt)
-    for route in (Route("my_submissions"), Route("assignment", actor.page._assignment)):
+    assignment = actor.page.assignment_id
+    for route in (Route("grades"), Route("assignment", assignment)):
         is_replicated.append(False)
         actor.window.shell.navigate(route)
+        if route.name == "grades":
+            actor.wait_until(lambda: actor.page.is_loaded)
+            actor.page.table.select(assignment)
         actor.wait_for_text("waiting to sync to one more")
         is_replicated.append(True)
         actor.wait_for_text("Synced to")
@@ -308,7 +312,7 @@ def test_lock_clears_keys_and_page_and_unlock_restores_them(mia: Actor, school) 
     mia.wait_until(lambda: session.locked)
     assert not mia.window.toasts.open_toasts()
     assert mia.window.shell.page is None
-    assert "Grades" not in mia.visible_text()
+    assert "My work" not in mia.visible_text()
     lock = mia.window.findChild(LockView)
     lock.passphrase.setText("wrong")
     lock.unlock_button.click()
@@ -318,7 +322,7 @@ def test_lock_clears_keys_and_page_and_unlock_restores_them(mia: Actor, school) 
     lock.unlock_button.click()
     mia.wait_until(lambda: not session.locked)
     mia.settle()
-    mia.wait_for_text("Grades")
+    mia.wait_for_text("My work")
 
 
 def test_idle_session_locks_automatically(mia: Actor) -> None:
@@ -329,7 +333,8 @@ def test_idle_session_locks_automatically(mia: Actor) -> None:
 
 def test_switch_user_leaves_first_session_locked(mia: Actor, school) -> None:
     first = mia.window.session
-    mia.press_keys("Ctrl+Shift+L")
+    mia.lock()
+    mia.press("lock.switch", settle=False)
     mia.wait_until(lambda: first.locked)
     assert mia.find("signin.back_to_locked").text().strip() == "Back to Mia Larsen (locked)"
     mia.sign_in("omar")
@@ -346,13 +351,12 @@ def test_clicking_the_current_sidebar_item_keeps_it_highlighted(mia: Actor) -> N
 
 def test_message_history_is_kept_until_sign_out(mia: Actor) -> None:
     mia.window.messages.info("Receipt code copied")
-    mia.window.shell.show_inbox()
-    mia.dialog("inbox").tabs.setCurrentIndex(1)
-    (message,) = mia.find("inbox.messages").rows.rows
+    mia.choose_menu_item("header.person", "header.history")
+    (message,) = mia.find("status_history.messages").rows.rows
     assert message.text == "Receipt code copied"
-    assert find_label_problems(mia.dialog("inbox")) == []
-    mia.press("inbox.close", settle=False)
-    mia.wait_until_closed("inbox")
+    assert find_label_problems(mia.dialog("status_history")) == []
+    mia.press("status_history.ok", settle=False)
+    mia.wait_until_closed("status_history")
     mia.window.sign_out()
     mia.wait_until(lambda: mia.window.session is None)
     assert not mia.window.messages.history

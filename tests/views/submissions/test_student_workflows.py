@@ -18,6 +18,7 @@ from lms_desktop.views.viewer.text_view import TextView
 from tests.views.accessibility import find_elided_titles, find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item
+from tests.views.student_work import select_submitted_work
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
 
@@ -156,26 +157,21 @@ def test_too_many_files_are_rejected_and_unreadable_ones_skipped(zofia: Actor, t
     assert find_label_problems(zofia.window) == []
 
 
-def test_text_entry_survives_locking_from_its_dialog(zofia: Actor) -> None:
+def test_typed_text_survives_locking_from_a_dialog(zofia: Actor) -> None:
     open_due(zofia)
-    zofia.press("submission.text", settle=False)
-    dialog = zofia.dialog("text_entry")
-    assert find_label_problems(dialog) == []
-    dialog.text.setPlainText("Half of my answer – половина")
+    zofia.press("submission.text")
+    assert find_label_problems(zofia.page) == []
+    zofia.find("submission.answer").setPlainText("Half of my answer – половина")
+    zofia.window.shell.show_shortcuts()
+    dialog = zofia.dialog("shortcuts")
     dialog.activateWindow()
     zofia.wait_until(dialog.isActiveWindow)
-    QTest.keyClick(dialog.text, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+    QTest.keyClick(dialog, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     session = zofia.window.session
     zofia.wait_until(lambda: session.locked)
     assert not [child for child in zofia.window.findChildren(QDialog) if child.isVisible()]
     zofia.unlock("zofia")
-    zofia.press("submission.text", settle=False)
-    reopened = zofia.dialog("text_entry")
-    zofia.wait_until(lambda: reopened.text.toPlainText() == "Half of my answer – половина")
-    zofia.press("text_entry.ok", settle=False)
-    panel = zofia.page.submit_panel
-    zofia.wait_until(lambda: panel.submit_button.isVisible())
-    assert "1 page" in zofia.visible_text(panel)
+    assert zofia.find("submission.answer").toPlainText() == "Half of my answer – половина"
 
 
 def test_form_input_is_restored_after_lock_until_cancelled(open_app) -> None:
@@ -235,31 +231,33 @@ def test_unsent_instructor_question_survives_lock(open_app) -> None:
 
 def test_submission_history_lists_versions_with_receipts(open_app, tmp_path: Path) -> None:
     mia: Actor = open_app("B").sign_in("mia")
-    mia.press("nav.my_submissions")
+    select_submitted_work(mia)
     table = mia.page.table
     mia.wait_until(lambda: table.rows.rows)
     mia.wait_for_text("RECEIPT")
     assert find_label_problems(mia.window) == []
-    courses = {entry.row.course for entry in table.rows.rows}
+    courses = {entry.course for entry in table.rows.rows}
     assert len(courses) > 1
     mia.page.course.setCurrentIndex(1)
-    assert len({entry.row.course for entry in table.rows.rows}) == 1
-    mia.press("my_submissions.export", settle=False)
+    assert len({entry.course for entry in table.rows.rows}) == 1
+    mia.press("grades.export", settle=False)
     mia.choose_file(tmp_path / "work.csv")
     mia.wait_until((tmp_path / "work.csv").exists)
-    assert len((tmp_path / "work.csv").read_text("utf-8").splitlines()) == 1 + len(table.rows.rows)
-    mia.press("my_submissions.save", settle=False)
+    submitted = [row for row in table.rows.rows if row.submission is not None]
+    assert len((tmp_path / "work.csv").read_text("utf-8").splitlines()) == 1 + len(submitted)
+    table.select(submitted[0].assignment)
+    mia.settle()
+    mia.press("grades.save", settle=False)
     mia.choose_file(tmp_path / "copy.pdf")
     mia.wait_until((tmp_path / "copy.pdf").exists)
-    QTest.keyClick(table, Qt.Key.Key_Return)
-    mia.settle()
+    mia.press("grades.view")
     mia.wait_until(lambda: mia.page.reader.pages >= 1)
 
 
 def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -> None:
     mia: Actor = open_app("B").sign_in("mia")
-    mia.press("nav.my_submissions")
-    mia.press("my_submissions.view")
+    select_submitted_work(mia)
+    mia.press("grades.view")
     mia.wait_until(lambda: mia.page.reader.pages >= 1)
     mia.press("reader.print", settle=False)
     dialog = mia.dialog("print")
@@ -277,7 +275,7 @@ def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -
     try:
         mia.press("reader.outside", settle=False)
         mia.wait_until(lambda: opened)
-        mia.press("nav.my_submissions")
+        select_submitted_work(mia)
         mia.press("receipt.outside", settle=False)
         mia.wait_until(lambda: len(opened) == 2)
     finally:
@@ -350,8 +348,8 @@ def test_search_palette_filters_pages_and_supports_arrow_keys(open_app) -> None:
     first = palette.selected.route
     QTest.keyClick(palette.field, Qt.Key.Key_Down)
     assert palette.selected.route != first
-    QTest.keyClicks(palette.field, "my submissions")
-    assert palette.selected.route == Route("my_submissions")
+    QTest.keyClicks(palette.field, "my work")
+    assert palette.selected.route == Route("grades")
     QTest.keyClicks(palette.field, " <img src=x> nothing has this")
     assert palette.selected is None
     assert not palette.submit_button.isEnabled()

@@ -107,34 +107,25 @@ def submit_file(actor: Actor, path: Path) -> None:
 
 
 def autosaved_text(actor: Actor) -> str:
-    """Return the text that the text entry dialog restores when it opens."""
-    actor.press("submission.text", settle=False)
-    dialog = actor.dialog("text_entry")
-    actor.settle()
-    text = dialog.text.toPlainText()
-    dialog.reject()
-    actor.wait_until_closed("text_entry")
-    return text
+    """Open the answer editor, and return the text that it restores."""
+    actor.press("submission.text")
+    return actor.find("submission.answer").toPlainText()
 
 
 def test_text_entry_is_kept_until_submitted(zofia: Actor) -> None:
-    zofia.press("submission.text", settle=False)
-    dialog = zofia.dialog("text_entry")
-    dialog.text.setPlainText("Half of my essay")
-    dialog.reject()
-    zofia.wait_until_closed("text_entry")
+    zofia.press("submission.text")
+    zofia.type("submission.answer", "Half of my essay")
+    zofia.press("submission.upload")
     submit_file(zofia, SAMPLE)
     zofia.press("submission.resubmit")
     assert autosaved_text(zofia) == "Half of my essay"
 
-    zofia.press("submission.text", settle=False)
-    dialog = zofia.dialog("text_entry")
-    zofia.wait_until(dialog.text.toPlainText)
-    zofia.press("text_entry.ok", settle=False)
-    zofia.press("submission.submit", settle=False)
+    zofia.press("submission.submit_answer", settle=False)
     zofia.wait_for_text("Version 2")
-    zofia.press("submission.resubmit")
-    assert autosaved_text(zofia) == ""
+    zofia.settle()
+    files = zofia.page.submit_panel.receipt.card.receipt.details.files
+    assert {file.name for file in files} == {SAMPLE.name, "answer.txt"}
+    assert zofia.page.context.workspaces.typed_answer(zofia.page.assignment_id).answer.text == ""
 
 
 def test_unrenderable_pdf_form_warns_before_submission(zofia: Actor, tmp_path: Path) -> None:
@@ -316,14 +307,14 @@ def test_submission_needs_no_space_in_user_folder(
     student.sign_out()
 
 
-def test_generated_pdf_is_kept_for_resuming_failed_submission(
+def test_generated_file_is_kept_for_resuming_failed_submission(
     zofia: Actor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The PDF must survive navigating away from the assignment."""
+    """The file must survive navigating away from the assignment."""
     session = zofia.window.session
     zofia.press("submission.text", settle=False)
-    zofia.dialog("text_entry").text.setPlainText("My essay on tides")
-    zofia.press("text_entry.ok", settle=False)
+    zofia.find("submission.answer").setPlainText("My essay on tides")
+    zofia.press("submission.attach", settle=False)
     with monkeypatch.context() as failing:
         failing.setattr(submit, "upload_files", disk_full)
         zofia.press("submission.submit", settle=False)

@@ -1,6 +1,7 @@
 """Typed answers are synced before they are submitted."""
 
 import hashlib
+from pathlib import Path
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QPlainTextEdit, QPushButton
@@ -9,7 +10,7 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.latest_values import ValueWriter, put_value
-from lms_desktop.client.submissions.answer_autosaves import DIVIDER, TypedAnswer
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave, TypedAnswer
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.client.synced_autosaves import encrypt_value
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
@@ -20,6 +21,7 @@ from lms_desktop.school.submissions.submissions import list_assignment_submissio
 from lms_desktop.trust.latest_value import KEEP_TTL_S
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
+from tests.support.partners import submit_pair_work
 from tests.support.workspaces import save
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import navigate, sign_out
@@ -115,8 +117,7 @@ def test_typed_answer_can_be_opened_after_the_assignment_asks_for_files(open_app
     edit(zofia, assignment, submission_type=SubmissionType.FILES, required_files=(RequiredFile(("*.odt",)),))
     zofia = open_app("B").sign_in("zofia")
     navigate(zofia, "assignment", assignment)
-    zofia.press("submission.text")
-    assert zofia.find("text_entry.text").toPlainText() == "Mars and Venus"
+    assert zofia.find("submission.answer").toPlainText() == "Mars and Venus"
 
 
 def test_workspace_can_be_opened_after_the_assignment_asks_for_text(open_app: OpenApp) -> None:
@@ -156,3 +157,115 @@ def test_student_reviews_saves_that_arrived_after_a_reset(open_app: OpenApp) -> 
     assert "notes.txt" in zofia.dialog("quarantine").findChildren(QPlainTextEdit)[0].toPlainText()
     zofia.press("quarantine.delete")
     zofia.wait_until(lambda: "old passphrase" not in zofia.visible_text(zofia.page))
+
+
+def type_instead_of_uploading(zofia: Actor, **changes: object) -> int:
+    assignment = publish(zofia)
+    if changes:
+        edit(zofia, assignment, **changes)
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.text")
+    zofia.type("submission.answer", "Mars and Venus")
+    return assignment
+
+
+def test_student_submits_and_signs_out_from_another_page(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = type_instead_of_uploading(zofia)
+    zofia.press("nav.student")
+    zofia.press("header.leave", settle=False)
+    zofia.press("reminder.submit", settle=False)
+    zofia.wait_until(lambda: zofia.window.session is None)
+    session = zofia.sign_in("zofia").window.session
+    (version,) = zofia.run(session.query(list_assignment_submissions, assignment))
+    assert zofia.run(load_typed_answer(session, version)) == "Mars and Venus"
+    navigate(zofia, "assignment", assignment)
+    assert "marked late" not in zofia.visible_text()
+
+
+def test_student_stays_signed_in_if_the_work_cannot_be_submitted(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = type_instead_of_uploading(zofia)
+    past = now_ms() - DAY
+    edit(zofia, assignment, due=past, closes=past)
+    zofia.wait_for_text("This assignment is closed")
+    zofia.press("header.leave", settle=False)
+    zofia.press("reminder.submit", settle=False)
+    zofia.wait_for_text("Nothing was submitted")
+    assert zofia.find("submission.answer").toPlainText() == "Mars and Venus"
+
+
+def test_typed_answer_becomes_a_pdf_if_one_is_required(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    type_instead_of_uploading(zofia, required_files=(RequiredFile(("*.pdf",)),))
+    zofia.press("submission.submit_answer")
+    zofia.press("submission.submit")
+    zofia.wait_for_text("Planets.pdf, version 1")
+
+
+def expect_no_submission_at_sign_out(student: Actor) -> None:
+    student.press("header.leave", settle=False)
+    student.press("reminder.submit", settle=False)
+    student.wait_until(
+        lambda: student.window.session is None or "Nothing was submitted" in student.visible_text()
+    )
+    assert student.window.session is not None
+
+
+def test_submitting_a_file_of_older_text_keeps_the_newer_text(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = type_instead_of_uploading(zofia)
+    zofia.wait_for_text("Saved. You can continue on any computer.")
+    zofia.press("submission.attach")
+    zofia.press("nav.student")
+
+    async def continue_elsewhere() -> None:
+        autosave = AnswerAutosave(await sign_in(zofia.school, "zofia"), assignment)
+        await autosave.load()
+        autosave.edit("Mars and Venus and Jupiter")
+        await autosave.sync()
+        autosave.stop()
+
+    zofia.run(continue_elsewhere())
+    navigate(zofia, "assignment", assignment)
+    autosave = zofia.page.context.workspaces.typed_answer(assignment)
+    zofia.wait_until(lambda: "Jupiter" in autosave.answer.text)
+    zofia.settle()
+    shown = zofia.visible_text()
+    zofia.press("submission.submit")
+    zofia.find("submission.resubmit")
+    assert autosave.answer.text == "Mars and Venus and Jupiter"
+    assert "latest version of your typed answer" in shown
+
+
+def test_signing_out_does_not_replace_a_partners_work_with_notes(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    omar = zofia.run(sign_in(zofia.school, "omar"))
+    mia = zofia.run(sign_in(zofia.school, "mia"))
+    course_id = zofia.run(course.list_courses(omar))[0].course
+    work = zofia.run(submit_pair_work(omar, course_id, mia, zofia.window.session.person.number, tmp_path))
+    navigate(zofia, "assignment", work.assignment)
+    zofia.press("submission.text")
+    zofia.type("submission.answer", "Ask Mia")
+    zofia.press("nav.student")
+    zofia.run(work.confirm())
+    expect_no_submission_at_sign_out(zofia)
+
+
+def test_signing_out_does_not_resubmit_after_the_due_date(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = start_typing(zofia)
+    zofia.press("submission.submit_answer")
+    zofia.press("submission.resubmit")
+    zofia.type("submission.answer", "Mars, Venus")
+    zofia.press("nav.student")
+    edit(zofia, assignment, due=now_ms() - DAY)
+    expect_no_submission_at_sign_out(zofia)
+    zofia.wait_for_text("will be marked late")
+
+
+def test_signing_out_does_not_submit_without_a_required_file(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    type_instead_of_uploading(zofia, required_files=(RequiredFile(("*.txt",)), RequiredFile(("*.py",))))
+    zofia.press("submission.attach")
+    expect_no_submission_at_sign_out(zofia)

@@ -16,7 +16,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
 from tests.support.course_items import archive_assignment
 from tests.views.actor import Actor
-from tests.views.course_page import open_tab, row_of, trigger_menu_item
+from tests.views.course_page import add_item, open_tab, row_of, trigger_menu_item
 from tests.views.forms import wait_for_loaded_dialog
 from tests.views.sample_courses import new_course
 
@@ -81,7 +81,8 @@ def test_focus_advances_through_course_setup(omar: Actor) -> None:
     assert focused_name(omar) == "course.people", "focus must move from the disabled button to the list"
 
     open_tab(omar, "plan")
-    press_with_keyboard(omar, "course.add_section")
+    omar.find("course.add").setFocus()
+    add_item(omar, "Section")
     omar.type("section_dialog.title", "Flames")
     press_with_keyboard(omar, "section_dialog.ok")
     omar.wait_until_closed("section_dialog")

@@ -21,7 +21,6 @@ from lms_desktop.school.deadlines import DAY, DeadlineSource
 from lms_desktop.school.submissions.submission_status import GradingSummaryRow, SubmissionStatusRow
 from lms_desktop.views import dashboard
 from lms_desktop.views.courses.announcements import AnnouncementCard, AnnouncementList
-from lms_desktop.views.dashboard import TWO_COLUMN_MIN_WIDTH
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import RowButton, named
 from lms_desktop.views.widgets.focus import tab_order
@@ -107,8 +106,7 @@ def test_rows_keep_their_height_in_short_window(context, qtbot) -> None:
     qtbot.waitUntil(lambda: all(row.isVisible() for row in page.findChildren(RowButton)))
     qtbot.waitUntil(
         lambda: all(
-            row.height() >= row.layout().heightForWidth(row.width()) > 0
-            for row in page.findChildren(RowButton)
+            row.height() >= row.layout().sizeHint().height() > 0 for row in page.findChildren(RowButton)
         )
     )
 
@@ -161,19 +159,19 @@ def test_wide_window_does_not_elide_titles(context, qtbot) -> None:
     reading = [unread(number, f"{title} {number}") for number in range(3)]
     page.show_overview(InstructorOverview(tuple(ungraded), (), 0, (), reading, ()), ())
     page._stack.setCurrentWidget(page._content)
-    for width, fits in ((800, False), (1640, True)):
+    for width, fits in ((450, False), (1640, True)):
         page.resize(width, 900)
         qtbot.waitUntil(lambda fits=fits: (find_elided_titles(page) == []) == fits)
 
 
-def test_dashboard_tab_order_follows_reading_order_in_both_layouts(context, qtbot) -> None:
+def test_dashboard_tab_order_follows_reading_order_at_any_width(context, qtbot) -> None:
     page = dashboard.InstructorDashboard(context, Route("instructor"))
     qtbot.addWidget(page)
     page.show()
     ungraded = to_grade(1, "Essay")
     page.show_overview(InstructorOverview((ungraded,), (), 0, (), (unread(1, "Letters"),), ()), ())
     page._stack.setCurrentWidget(page._content)
-    for width in (TWO_COLUMN_MIN_WIDTH - 60, TWO_COLUMN_MIN_WIDTH + 400):
+    for width in (700, 1160):
         page.resize(width, 900)
         qtbot.waitUntil(lambda: all(row.isVisible() for row in page.findChildren(RowButton)))
         names = [widget.objectName() for widget in tab_order(page, None)]

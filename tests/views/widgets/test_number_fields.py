@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import QEvent, QLocale, Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QApplication, QDateTimeEdit, QLineEdit, QWidget
+from PySide6.QtWidgets import QApplication, QLineEdit, QWidget
 
 from lms_desktop import views
 from lms_desktop.views.widgets.due_date_edit import DayEdit, DueDateEdit
@@ -42,8 +42,8 @@ def test_fields_take_any_digits(interface: None, fifteen: str) -> None:
     page = QLineEdit()
     page.setValidator(IntegerValidator(1, 20, page))
     whole.selectAll()
-    day.setSelectedSection(QDateTimeEdit.Section.YearSection)
-    due.setSelectedSection(QDateTimeEdit.Section.MinuteSection)
+    day.cursorBackward(True, 4)
+    due.cursorBackward(True, 2)
     for field in (whole, due, page):
         type_keys(field, fifteen)
     type_keys(day, f"20{fifteen}")

@@ -9,7 +9,16 @@ import pytest
 from PySide6.QtCore import QLocale, QPoint, QSize, Qt
 from PySide6.QtGui import QScreen
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListView, QMenu, QTableView, QWidget
+from PySide6.QtWidgets import (
+    QApplication,
+    QCalendarWidget,
+    QLineEdit,
+    QListView,
+    QMenu,
+    QTableView,
+    QToolButton,
+    QWidget,
+)
 
 import lms_desktop.views
 from lms_desktop.views.widgets.common import Banner, badge, menu_button, vbox, wrap_layout
@@ -105,10 +114,10 @@ def test_time_zone_list_opens_at_current_zone(window: QWidget) -> None:
 
 
 def open_calendar(due: DueDateEdit) -> QCalendarWidget:
-    """Click the field's arrow and return the calendar pop-up."""
-    QTest.mouseClick(due, Qt.MouseButton.LeftButton, pos=QPoint(due.width() - 10, due.height() // 2))
+    """Click the field's button and return the calendar pop-up."""
+    QTest.mouseClick(due.findChild(QToolButton), Qt.MouseButton.LeftButton)
     QApplication.processEvents()
-    calendar = due.calendarWidget()
+    calendar = due.findChild(QCalendarWidget)
     assert calendar.isVisible()
     return calendar
 
@@ -126,7 +135,7 @@ def test_calendar_cells_are_not_clipped(window: QWidget, language: str) -> None:
         index = model.index(0, column)
         if not view.isColumnHidden(column):
             assert view.fontMetrics().horizontalAdvance(str(index.data())) + 4 <= view.columnWidth(column)
-    due.calendarWidget().window().close()
+    view.window().close()
 
 
 @pytest.mark.parametrize(
@@ -138,7 +147,10 @@ def test_first_weekday_follows_school_time_zone(
 ) -> None:
     for language in ("en_US", "nb_NO"):
         QLocale.setDefault(QLocale(language))
-        assert DueDateEdit("a.due", "Due date", zone).calendarWidget().firstDayOfWeek() == day
+        due = DueDateEdit("a.due", "Due date", zone)
+        calendar = due.open_calendar()
+        assert calendar.firstDayOfWeek() == day
+        calendar.window().close()
 
 
 def test_menu_items_are_not_clipped(window: QWidget) -> None:

@@ -41,7 +41,7 @@ def find_disturbances(actor: Actor, root: QWidget) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("username", "routes"), [("ines", ("machines", "backup", "audit")), ("mia", ("my_submissions", "grades"))]
+    ("username", "routes"), [("ines", ("machines", "backup", "audit")), ("mia", ("grades",))]
 )
 def test_banners_of_a_page_move_no_control(open_app, username: str, routes: tuple[str, ...]) -> None:
     actor: Actor = open_app("A").sign_in(username)

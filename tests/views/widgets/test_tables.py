@@ -228,3 +228,16 @@ def test_multiple_selection_survives_the_removal_of_a_row(table: Table[Student])
     table.selectAll()
     table.set_rows(STUDENTS[1:])
     assert table.selected_rows() == STUDENTS[1:]
+
+
+def test_minor_columns_give_way_before_the_table_scrolls(qtbot) -> None:
+    columns = [Column(title, str, 150, minor=title in "BC") for title in "ABCD"]
+    table = Table("table", "Table", columns, identity=str)
+    qtbot.addWidget(table)
+    table.set_rows(["long text " * 10])
+    table.show()
+    for width, expected in ((520, "ABD"), (370, "AD"), (700, "ABCD")):
+        table.resize(width, 200)
+        shown = [column.title for number, column in enumerate(columns) if not table.isColumnHidden(number)]
+        assert "".join(shown) == expected
+        assert table.horizontalHeader().length() <= table.viewport().width()

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QHBoxLayout, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
@@ -46,6 +46,7 @@ from lms_desktop.views.widgets.dialogs import (
     line_edit,
 )
 from lms_desktop.views.widgets.fields import make_completer
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 
 class MoveQuestionsDialog(Dialog):
@@ -91,7 +92,7 @@ class ItemBankPage(Page):
             wrap_layout(vbox(self._build_toolbar(), self.browser, self._empty, margins=(0, 10, 0, 16)))
         )
 
-    def _build_toolbar(self) -> QHBoxLayout:
+    def _build_toolbar(self) -> FlowLayout:
         self._edit_button = button(_("Edit"), "bank.edit", icon_name="edit", on_click=self._edit)
         self._more = menu_button(
             "bank.selected",
@@ -118,10 +119,8 @@ class ItemBankPage(Page):
             "bank.new", self.context, self.bank, self._select, self.browser.category.currentData
         )
         restyle(new, kind="primary")
-        return hbox(
-            self._edit_button,
-            self._more,
-            None,
+        return FlowLayout(
+            wrap_layout(hbox(self._edit_button, self._more)),
             button(
                 _("Draft with AI ..."),
                 "bank.draft",
@@ -131,6 +130,7 @@ class ItemBankPage(Page):
             button(_("Import ..."), "bank.import", icon_name="upload", on_click=self._import),
             self._export_button,
             new,
+            first_at_left=True,
         )
 
     async def load(self) -> None:

@@ -8,6 +8,7 @@ from PySide6.QtCore import QEvent, QMargins, QObject, QRect, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QImage, QPainter, QPaintEvent, QPen, QTransform
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
+from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.paper.layout import Box
 from lms_desktop.assessment.paper.responses import PageRegion
 from lms_desktop.i18n import _
@@ -150,6 +151,7 @@ class CropView(QWidget):
             if page is self._pages[0]:
                 self._answer_top = _to_pixels(self._boxes(page)[0], page, whole).top()
             return [whole]
+        image = _with_letters(image, page, self._boxes(page))
         rects = [_to_pixels(box, page, image) for box in self._boxes(page)]
         if not self._context:
             return [image.copy(rect.intersected(image.rect())) for rect in rects]
@@ -198,6 +200,28 @@ class CropView(QWidget):
                 painter.drawImage(QRectF(place), scaled)
             if not self.pictures:
                 painter.drawText(self.rect(), Qt.TextFlag.TextWordWrap, self.message)
+
+
+def _with_letters(image: QImage, page: ScriptPage, boxes: Sequence[Box]) -> QImage:
+    """Label the bubbles in `boxes` whose letters are printed only at the top of their column."""
+    assert page.printed is not None
+    groups = [group for group in page.printed.bubbles if group.crop in boxes and group.is_unlettered]
+    if not groups:
+        return image
+    lettered = image.copy()
+    scale = image.width() / page.printed.width
+    with QPainter(lettered) as painter:
+        painter.scale(scale, scale)
+        painter.setPen(Qt.GlobalColor.blue)  # the paper is white in every theme
+        font = painter.font()
+        for group in groups:
+            radius = group.radius
+            font.setPixelSize(radius)
+            painter.setFont(font)
+            for position, (x, y) in enumerate(group.centres):
+                above = QRectF(x - radius, y - 2.3 * radius, 2 * radius, 1.3 * radius)
+                painter.drawText(above, Qt.AlignmentFlag.AlignCenter, option_letter(position))
+    return lettered
 
 
 def _turn(page: ScriptPage, image: QImage) -> QImage:

@@ -7,7 +7,8 @@ from lms_desktop.client.grading.response_sources import UnscoredReason
 from lms_desktop.client.grading.script_questions import ScriptProgress
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import button, hbox
+from lms_desktop.views.widgets.common import button, vbox
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 MAX_NAMES = 10
 UNSCORED_MESSAGES = {
@@ -62,7 +63,7 @@ class ScriptQueueButtons(QWidget):
             f"{area}.written_answers",
             on_click=lambda: navigate(Route("written_answers", assignment, _("Grade by question"))),
         )
-        self.setLayout(hbox(self._unclear, self._written))
+        self.setLayout(vbox(FlowLayout(self._unclear, self._written)))
         self.show_progress(ScriptProgress(0, 0, 0))
 
     def show_progress(self, progress: ScriptProgress) -> None:

@@ -40,13 +40,13 @@ from lms_desktop.views.widgets.common import (
     ScrollPage,
     button,
     clear_layout,
-    hbox,
     label,
     named,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 RETRY_MS = 5_000
 
@@ -212,7 +212,7 @@ class QuizAnswersPane(AnswersPane):
             kind="link",
             on_click=lambda: page.context.navigate(route),
         )
-        tools = hbox(self._versions, self._show_all, None, self.scoring.progress, overview, gap=12)
+        tools = FlowLayout(self._versions, self._show_all, overview, self.scoring.progress, align_left=True)
         self.setLayout(vbox(tools, ScrollPage(self.cards, None, padding=0), self._notice, stretch=1))
 
     async def show_submission(self, submission: SubmissionRow | None, *, is_current: bool) -> None:

@@ -1,0 +1,164 @@
+"""The page on which an administrator who teaches sets up a class from a list of names."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+from PySide6.QtCore import QTimer
+from shiboken6 import isValid
+
+from lms_desktop.client.class_setup import ClassList, preview_class, set_up_class
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.names import clean_name
+from lms_desktop.client.people.people import InvitationResult, NewPerson, filter_never_signed_in
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.limits import MAX_TITLE_LENGTH
+from lms_desktop.school.people.people import AccountRow
+from lms_desktop.views.people.invitations import show_invitation_result, show_invitations
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import Banner, ScrollPage, button, hbox, label, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import check_box, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.tables import Column, Table
+
+PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
+LIST_HEIGHT = 230  # pixels
+MAX_PAGE_WIDTH = 1000
+MAX_SKIPPED_SHOWN = 10
+MAX_QUOTED_LENGTH = 60
+
+
+class ClassSetupPage(Page):
+    """Previews the students as their names are entered, then opens their course and their invitations."""
+
+    def __init__(self, context: PageContext, _route: Route) -> None:
+        super().__init__(context)
+        self._title = line_edit("class_setup.title", _("Class name"), "", MAX_TITLE_LENGTH)
+        self._title.setPlaceholderText(_("For example, 6A"))
+        self._subject = line_edit("class_setup.subject", _("Subject (optional)"), "", MAX_TITLE_LENGTH)
+        self._subject.setPlaceholderText(_("For example, Science"))
+        self._names = text_edit("class_setup.names", _("Students"), "", LIST_HEIGHT)
+        self._names.setPlaceholderText(_("Type or paste the names, one on each line"))
+        self._title.returnPressed.connect(self._subject.setFocus)
+        self._subject.returnPressed.connect(self._names.setFocus)
+        self._title.textChanged.connect(lambda _text: self._schedule_preview())
+        self._names.textChanged.connect(self._schedule_preview)
+        self._students: Table[NewPerson | AccountRow] = Table(
+            "class_setup.preview",
+            _("Preview"),
+            [
+                Column(_("Name"), lambda student: student.name, strong=True),
+                Column(_("Username"), lambda student: student.username, 150, muted=True),
+            ],
+            identity=lambda student: student.username,
+        )
+        for widget in (self._names, self._students):
+            widget.setFixedHeight(LIST_HEIGHT)
+        self._summary = label("", "muted", wrap=True)
+        self._notice = Banner()
+        self._replace = check_box("class_setup.replace", _("Replace unused invitations"))
+        self._replace.hide()
+        create = button(_("Create class"), "class_setup.create", kind="primary", on_click=self._start)
+        rows = (
+            hbox(
+                form_field(_("Class name"), self._title), form_field(_("Subject (optional)"), self._subject)
+            ),
+            hbox(form_field(_("Students"), self._names), form_field(_("Preview"), self._students)),
+        )
+        for row in rows:
+            row.setSpacing(16)
+            row.setStretch(0, 1)
+            row.setStretch(1, 1)
+        self._form = wrap_layout(vbox(*rows, hbox(self._summary, self._replace, create, stretch=0), gap=12))
+        self._form.setObjectName("class_setup.form")
+        self._autosave = FormAutosave(
+            self._form, context, "new", only=(self._title, self._subject, self._names)
+        )
+        header = vbox(
+            hbox(label(_("Set up your class"), "display"), None, self._autosave.notice),
+            label(
+                _("You get a course for the class, and an invitation for each student."), "muted", wrap=True
+            ),
+            gap=2,
+        )
+        self.set_content(ScrollPage(header, self._form, self._notice, None, gap=12, width=MAX_PAGE_WIDTH))
+        QTimer.singleShot(0, self, self._title.setFocus)  # after the shell has focused the page
+
+    def _schedule_preview(self) -> None:
+        self.tasks.start(self._preview(), key="preview")
+
+    async def _preview(self) -> None:
+        await asyncio.sleep(PREVIEW_DELAY_S)
+        names = self._names.toPlainText()
+        try:
+            class_list = await preview_class(self.session, title=self._title.text(), names=names)
+            self._show_class_list(class_list, names)
+        except InvalidInputError as error:
+            self._show_class_list(ClassList(), names)
+            self._notice.set_message(error.message, "warning")
+
+    def _show_class_list(self, class_list: ClassList, names: str) -> None:
+        self._students.set_rows([*class_list.new, *class_list.existing])
+        summary = _("{new} new, {existing} with an account, {skipped} left out").format(
+            new=len(class_list.new), existing=len(class_list.existing), skipped=len(class_list.skipped)
+        )
+        self._summary.setText(summary)
+        typed = names.splitlines()
+        lines = [
+            _("“{line}” is left out: {problem}.").format(
+                line=clean_name(typed[entry.line - 1])[:MAX_QUOTED_LENGTH], problem=entry.problem
+            )
+            for entry in class_list.skipped[:MAX_SKIPPED_SHOWN]
+        ]
+        if lines:
+            lines.append(_("If two students have the same name, add an initial to one of them."))
+        waiting = len(filter_never_signed_in(class_list.existing))
+        if waiting:
+            text = ngettext(
+                "{n} student was invited before. If you do not have the code, select Replace unused "
+                "invitations.",
+                "{n} students were invited before. If you do not have their codes, select Replace unused "
+                "invitations.",
+                waiting,
+            )
+            lines.append(text.format(n=waiting))
+        self._replace.setVisible(waiting > 0)
+        self._notice.set_message("\n".join(lines), "warning")
+
+    def _start(self) -> None:
+        self.tasks.cancel()
+        self._form.setEnabled(False)
+        self._notice.set_message(_("Setting up the class ..."))
+        self.context.run_in_background(self._create())
+
+    async def _create(self) -> None:
+        """Run as a task that outlives this page, because it holds the invitation codes."""
+        results: list[InvitationResult] = []
+        try:
+            course_id = await set_up_class(
+                self.session,
+                title=self._title.text(),
+                subject=self._subject.text(),
+                names=self._names.toPlainText(),
+                on_invited=results.append,
+                replace_invitations=self._replace.isChecked(),
+            )
+        except Exception:
+            self._show_invitations(results)
+            if isValid(self):
+                self._form.setEnabled(True)
+                self._schedule_preview()
+            raise
+        self._autosave.clear()
+        if isValid(self) and self.isVisible():
+            self.context.navigate(Route("course", course_id))
+        self._show_invitations(results)
+
+    def _show_invitations(self, results: list[InvitationResult]) -> None:
+        """Report each result's problems, and show all of the invitations in one dialog."""
+        for result in results:
+            show_invitation_result(self.context, replace(result, invitations=()))
+        invitations = tuple(invitation for result in results for invitation in result.invitations)
+        if invitations:
+            show_invitations(self.context, invitations)

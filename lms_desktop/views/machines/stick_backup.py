@@ -1,0 +1,146 @@
+"""The dialog that backs up the school to a USB stick."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from pathlib import Path
+
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QProgressBar, QWidget
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.machines.backup import format_missing_files
+from lms_desktop.client.machines.stick_backup import back_up_to_stick
+from lms_desktop.i18n import _
+from lms_desktop.system.drives import list_removable_drives
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import Dialog, choose_folder, form_field, was_suspended
+from lms_desktop.views.widgets.fields import DropDown
+
+DRIVE_POLL_MS = 1000
+PROGRESS_STEPS = 1000
+
+
+class StickBackupDialog(Dialog):
+    """Lists the plugged-in drives and backs up to one. It stays open to say that the stick can be removed."""
+
+    def __init__(self, parent: QWidget, context: PageContext) -> None:
+        super().__init__(parent, "stick_backup", _("Back up to a USB stick"), _("&Back up"), context.messages)
+        self._context = context
+        self._backup: asyncio.Task[None] | None = None
+        self._is_open = True
+        self._listed: list[Path] = []
+        self._other_folders: list[Path] = []
+        self._drive = DropDown("stick_backup.drive", _("USB stick"))
+        self._drive.setPlaceholderText(_("Plug in a stick, and open it once in the file manager"))
+        self._drive.elide_to(30)
+        other = button(
+            _("&Other drive ..."),
+            "stick_backup.other",
+            on_click=lambda: choose_folder(self, _("Choose a backup folder"), self._add_folder),
+        )
+        self._choice = wrap_layout(vbox(form_field(_("&USB stick"), self._drive), hbox(other, None)))
+        self._bar = named(QProgressBar(), "stick_backup.progress", _("Progress"))
+        self._bar.setRange(0, PROGRESS_STEPS)
+        self._bar.setTextVisible(False)
+        self._bar.hide()
+        self._status = Banner()
+        text = _(
+            "The backup is encrypted, and only the school's recovery kit opens it. Keep the stick outside "
+            "this room, and apart from the kit. Other files on the stick are not changed."
+        )
+        self.add(label(text, wrap=True), self._choice)
+        self.add_status(self._bar, self._status)
+        self._timer = QTimer(self, interval=DRIVE_POLL_MS)
+        self._timer.timeout.connect(self._poll_drives)
+        self._timer.start()
+        self.finished.connect(self._on_finished)
+        self._poll_drives()
+
+    def _poll_drives(self) -> None:
+        if not self.tasks.is_running("drives") and self._backup is None:
+            self.tasks.start(self._list_drives(), key="drives")
+
+    def _add_folder(self, folder: Path) -> None:
+        self._other_folders = [folder]
+        self._show_folders([folder])
+
+    async def _list_drives(self) -> None:
+        drives = await asyncio.to_thread(list_removable_drives)
+        self._show_folders(list(dict.fromkeys([*self._other_folders, *drives])))
+
+    def _show_folders(self, folders: list[Path]) -> None:
+        if folders == self._listed:
+            return
+        selected = self._drive.currentText()
+        self._listed = folders
+        self._drive.clear()
+        self._drive.addItems([str(folder) for folder in folders])
+        self._drive.setCurrentIndex(max(self._drive.findText(selected), 0))
+
+    def submit(self) -> None:
+        if not self._listed:
+            self.error_banner.set_message(
+                _(
+                    "No USB stick was found. Plug one in and open it in the file manager, or choose "
+                    "“Other drive”."
+                )
+            )
+        elif self._backup is None:
+            self.error_banner.set_message("")
+            self._set_running(True)
+            folder = self._listed[self._drive.currentIndex()]
+            self._backup = self._context.run_in_background(self._back_up(folder))
+
+    def _on_finished(self) -> None:
+        """Stop the backup, unless the lock screen closed the dialog: a backup can outlast the idle limit."""
+        self._is_open = False
+        self._timer.stop()
+        if self._backup is not None and not was_suspended(self):
+            self._backup.cancel()
+
+    async def _back_up(self, folder: Path) -> None:
+        try:
+            contents = await back_up_to_stick(self._context.session, folder, self._show_progress)
+        except ClientError as error:
+            text = f"{error.message} {error.hint}"
+            tone = "danger"
+        else:
+            saved = _("The backup is saved and verified. You can now eject and remove the stick.")
+            text = f"{saved} {format_missing_files(contents)}"
+            tone = "warning" if contents.missing else "success"
+        finally:
+            self._backup = None
+            if self._is_open:
+                self._set_running(False)
+        if self._is_open:
+            self.show_result(text, tone)
+        else:
+            self._context.deferred_dialogs.run_when_present(partial(_reopen, self._context, text, tone))
+
+    def show_result(self, text: str, tone: str) -> None:
+        """Say how a backup ended."""
+        self._set_running(False)
+        self._status.set_message(text.strip(), tone)
+        self.cancel_button.setFocus()
+
+    def _set_running(self, is_running: bool) -> None:
+        self._choice.setEnabled(not is_running)
+        self.submit_button.setEnabled(not is_running)
+        self._bar.setValue(0)
+        self._bar.setVisible(is_running)
+        self._status.set_message(_("Backing up. Do not remove the stick.") if is_running else "")
+        text = _("Stop") if is_running else _("Close")
+        relabel(self.cancel_button, text, text)
+
+    def _show_progress(self, done: int, total: int) -> None:
+        if self._is_open:
+            self._bar.setValue(PROGRESS_STEPS * done // max(1, total))
+
+
+def _reopen(context: PageContext, text: str, tone: str, parent: QWidget) -> None:
+    dialog = StickBackupDialog(parent, context)
+    dialog.open()
+    dialog.show_result(text, tone)

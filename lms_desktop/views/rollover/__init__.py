@@ -1,0 +1,1 @@
+"""The administrator's Start next year page (`page`, `form`), and what teachers see of it (`course_setup`)."""

@@ -1,0 +1,256 @@
+"""The administrator's page of settings that apply to the whole school."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from PySide6.QtWidgets import QLineEdit, QPushButton, QTabWidget, QWidget
+
+from lms_desktop.client.people.people import edit_school
+from lms_desktop.client.tutor.languages import describe_safety_languages
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school import limits
+from lms_desktop.school.audit.retention import RetentionSet, get_retention
+from lms_desktop.school.gradebook.terms import TermsSave
+from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE, MAX_IDLE_MINUTES, SchoolEdit
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.report_cards.card_style import CardStyleSet
+from lms_desktop.school.report_cards.class_teachers import RecordsKeeperSet
+from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.views.audit.erasure import RetentionDialog
+from lms_desktop.views.cohorts.class_teachers import RecordsKeeperDialog
+from lms_desktop.views.home_access.settings import AccessSettingsDialog
+from lms_desktop.views.report_cards.school_dialogs import open_card_style, open_close_term
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.reauthentication import reauthenticate
+from lms_desktop.views.tutor.safety import SafetyCard
+from lms_desktop.views.widgets.common import (
+    LayoutItem,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    named,
+    set_visible,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import check_box, form_field, text_edit
+from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
+from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH, FlowLayout
+from lms_desktop.views.widgets.locale_field import LocaleField
+from lms_desktop.views.years.calendar_dialog import open_calendar
+from lms_desktop.wire import added_fields
+
+IDLE_MINUTES = (2, 5, 10, 15, MAX_IDLE_MINUTES)
+
+
+class SchoolSettingsPage(Page):
+    """One form in several tabs, with buttons for the settings that have their own dialog."""
+
+    reload_on = Changes.SCHOOL
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.tabs = named(QTabWidget(), "school.tabs", _("School settings"))
+        for title, items in (
+            (_("General"), self._build_general_tab()),
+            (_("Sign-in"), self._build_sign_in_tab()),
+            (_("Safety message"), self._build_safety_tab()),
+        ):
+            self.tabs.addTab(ScrollPage(*items, None, gap=12, padding=12, width=MAX_TEXT_WIDTH), title)
+        self._show_saved_values()
+        form = named(QWidget(), "school", _("School settings"))
+        self._save_button = button(
+            _("&Save for everyone"), "school.ok", kind="primary", on_click=self._on_save
+        )
+        self._discard_button = button(_("Discard"), "school.discard", on_click=self._reset_form)
+        footer = hbox(self._save_button, self._discard_button, None)
+        title_label = label(_("School settings"), "display")
+        form.setLayout(vbox(title_label, self.tabs, footer, margins=(24, 16, 24, 12), stretch=1))
+        self.set_content(form)
+        self._autosave = FormAutosave(form, context, "settings")
+        self._autosave.changed.connect(self._update_discard_button)
+        footer.addWidget(self._autosave.notice)
+        for keys in ("Ctrl+Return", "Ctrl+Enter"):
+            shortcut(self, keys, self._save_button.click)
+
+    def _build_general_tab(self) -> list[LayoutItem]:
+        self.name = named(QLineEdit(), "school.name", _("School name"))
+        self.name.setMaxLength(limits.MAX_NAME_LENGTH)
+        self.zone = time_zone_combo("school.zone", _("School time zone"), self.context.zone)
+        zone_hint = _("Existing due dates do not move. They are shown in the new time zone.")
+        scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
+        self.language = LocaleField("school.locale", "", hint=scope)
+        set_visible(self.language, self.session.supports_locales)
+        self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
+        terms = self._dialog_button(_("School calen&dar ..."), "settings.terms", self._edit_terms)
+        set_visible(terms, self.session.supports(TermsSave))
+        access = self._dialog_button(_("&Access settings ..."), "settings.access", self._edit_access)
+        access.setToolTip(_("Let students work from home, or sign in with their school account."))
+        retention = self._dialog_button(_("Retention period ..."), "settings.retention", self._edit_retention)
+        set_visible(retention, self.session.supports(RetentionSet))
+        keeper = button(
+            _("Records keeper ..."),
+            "settings.keeper",
+            on_click=lambda: RecordsKeeperDialog(self, self.context).open(),
+        )
+        set_visible(keeper, self.session.supports(RecordsKeeperSet))
+        close = self._dialog_button(
+            _("Close a term ..."), "settings.close_term", lambda: open_close_term(self, self.context)
+        )
+        set_visible(close, self.session.supports(TermClose))
+        cards = self._dialog_button(
+            _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
+        )
+        set_visible(cards, self.session.supports(CardStyleSet))
+        return [
+            FlowLayout(terms, close, cards, keeper, access, retention, align_left=True),
+            form_field(_("&Name"), self.name),
+            form_field(_("&Time zone"), self.zone, zone_hint),
+            self.language,
+            self.by_surname,
+        ]
+
+    def _build_sign_in_tab(self) -> list[LayoutItem]:
+        self.pins = check_box("school.pins", _("Allow students to unlock with a &PIN"))
+        hint = _("Each student sets a PIN that works until they sign out. Staff can always use one.")
+        return [
+            self._build_idle_fields(),
+            vbox(self.pins, label(hint, "small", wrap=True), gap=4),
+            self._build_keep_codes_field(),
+        ]
+
+    def _build_safety_tab(self) -> list[LayoutItem]:
+        accessible_name = _("Safety message for students at risk")
+        height = self.fontMetrics().lineSpacing() * 7
+        self.safety_message = text_edit("school.safety_message", accessible_name, "", height)
+        self.safety_message.setMaximumHeight(height)
+        self.safety_message.setPlaceholderText(
+            _("Emergency contacts and phone numbers. Leave blank to use the default below.")
+        )
+        self.safety_message.textChanged.connect(self._update_preview)
+        self.preview = SafetyCard("school.safety_preview")
+        self._update_preview()
+        return [
+            form_field(
+                _("Safety &message"),
+                self.safety_message,
+                _(
+                    "Shown when a message to the tutor suggests danger. Detection is incomplete and notifies "
+                    "nobody: it is not a safeguarding system. This text stays in the school's records, so "
+                    "name a role, such as the school nurse, rather than a person."
+                ),
+            ),
+            label(describe_safety_languages(), "small", wrap=True),
+            form_field(_("Preview"), self.preview),
+        ]
+
+    def _build_keep_codes_field(self) -> QWidget:
+        session = self.session
+        text = _("Students &keep their invitation as their passphrase")
+        self._keep_codes = check_box("school.keep_codes", text)
+        risk = _(
+            "Anyone who prints or finds an invitation could then read that student's work and sign as them. "
+            "This applies to invitations used from now on, and changes no existing passphrase."
+        )
+        field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
+        set_visible(field, session.rules_version >= added_fields(SchoolEdit)["keep_invitation_codes"].version)
+        return field
+
+    def _build_idle_fields(self) -> QWidget:
+        session = self.session
+        students = _("Lock idle students")
+        staff = _("Lock idle staff")
+        self._student_idle = DropDown("school.student_idle", students)
+        self._staff_idle = DropDown("school.staff_idle", staff)
+        fields = wrap_layout(
+            hbox(form_field(students, self._student_idle), form_field(staff, self._staff_idle))
+        )
+        set_visible(fields, session.rules_version >= added_fields(SchoolEdit)["staff_idle_minutes"].version)
+        return fields
+
+    def _update_preview(self) -> None:
+        self.preview.set_text(self.safety_message.toPlainText().strip() or _(DEFAULT_SAFETY_MESSAGE))
+
+    def _dialog_button(
+        self, text: str, object_name: str, open_dialog: Callable[[], Coroutine[Any, Any, None]]
+    ) -> QPushButton:
+        return button(text, object_name, on_click=lambda: self.tasks.start(open_dialog(), key="dialog"))
+
+    async def _edit_terms(self) -> None:
+        await open_calendar(self, self.context)
+
+    async def _edit_access(self) -> None:
+        (await AccessSettingsDialog.load(self, self.context)).open()
+
+    async def _edit_retention(self) -> None:
+        (retention,) = await self.session.query(get_retention)
+        RetentionDialog(self, self.context, retention.months).open()
+
+    @property
+    def help_key(self) -> str:
+        return ("", "school_settings.sign_in", "school_settings.safety")[self.tabs.currentIndex()]
+
+    async def load(self) -> None:
+        """Show another administrator's changes, unless the user has unsaved ones."""
+        await asyncio.shield(self._autosave.restoring)
+        if not self._autosave.has_changes:
+            self._reset_form()
+
+    def _show_saved_values(self) -> None:
+        session = self.session
+        self.name.setText(session.school)
+        self.zone.setCurrentText(session.zone)
+        self.language.set_tag(session.school_locale.tag)
+        self.by_surname.setChecked(session.sort_by_surname)
+        self.pins.setChecked(session.student_pins)
+        self._keep_codes.setChecked(session.keep_invitation_codes)
+        _fill_idle_choices(self._student_idle, session.student_idle_minutes)
+        _fill_idle_choices(self._staff_idle, session.staff_idle_minutes)
+        self.safety_message.setPlainText(session.safety_message)
+
+    def _reset_form(self) -> None:
+        self._show_saved_values()
+        self._autosave.clear()
+        self._update_discard_button()
+
+    def _update_discard_button(self) -> None:
+        self._discard_button.setEnabled(self._autosave.has_changes)
+
+    def _on_save(self) -> None:
+        self.tasks.start(self._save(), key="save", busy=self._save_button)
+
+    async def _save(self) -> None:
+        if self._keep_codes.isChecked() and not self.session.keep_invitation_codes:
+            await reauthenticate(self, self.context)
+        result = await edit_school(
+            self.session,
+            name=self.name.text(),
+            zone=self.zone.currentText(),
+            locale=self.language.tag(),
+            student_idle_minutes=self._student_idle.currentData(),
+            staff_idle_minutes=self._staff_idle.currentData(),
+            keep_invitation_codes=self._keep_codes.isChecked(),
+            student_pins=self.pins.isChecked(),
+            sort_by_surname=self.by_surname.isChecked(),
+            safety_message=self.safety_message.toPlainText(),
+        )
+        if result.is_pending:
+            self._autosave.clear()
+            self.messages.info(_("This takes effect when the school network is back."))
+        else:
+            self._reset_form()
+            self.messages.success(_("School settings saved"))
+
+
+def _fill_idle_choices(box: DropDown, current: int) -> None:
+    box.clear()
+    for minutes in sorted({*IDLE_MINUTES, current}):
+        text = ngettext("After {minutes} minute", "After {minutes} minutes", minutes)
+        box.addItem(text.format(minutes=minutes), minutes)
+    box.setCurrentIndex(box.findData(current))

@@ -1,0 +1,1 @@
+"""The school calendar: years, with their terms and holidays."""

@@ -1,0 +1,152 @@
+"""One teacher with one computer: from the first launch to an assignment, and an interrupted set-up."""
+
+import asyncio
+from collections.abc import Iterator
+from itertools import product
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client import class_setup, dashboard
+from lms_desktop.client.cohorts.cohorts import load_cohorts
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.people.people import list_accounts
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.views.widgets.common import Banner
+from tests.views.accessibility import find_accessibility_problems
+from tests.views.actor import Actor
+from tests.views.runner import Runner
+
+NAMES = [
+    f"{first} {last}"
+    for first, last in product(
+        ("Achieng", "Baraka", "Chebet", "Dalila", "Esther", "Felix"),
+        ("Abdi", "Kiprop", "Mwangi", "Njeri", "Otieno"),
+    )
+]
+MAX_CLICKS = 9
+MAX_FIELDS = 7
+
+
+class CountingActor(Actor):
+    """Counts every button that is pressed, including a file dialog's, and every field that is filled in."""
+
+    clicks = 0
+    fields = 0
+
+    def press(self, name: str, *, settle: bool = False) -> None:
+        self.clicks += 1
+        super().press(name, settle=settle)
+
+    def choose_file(self, path: Path) -> None:
+        self.clicks += 1
+        super().choose_file(path)
+
+    def type(self, name: str, text: str) -> None:
+        self.fields += 1
+        super().type(name, text)
+
+    def paste(self, name: str, text: str) -> None:
+        self.fields += 1
+        self.find(name).insertPlainText(text)
+
+
+@pytest.fixture
+def teacher(tmp_path: Path, run: Runner) -> Iterator[CountingActor]:
+    """A window on a computer that has no school yet."""
+    school = DemoSchool(tmp_path / "school", ("A",))
+    try:
+        school.nodes[0].start()
+        actor = CountingActor(school, run, "A")
+        yield actor
+        actor.close()
+    finally:
+        school.close()
+
+
+def test_from_the_first_launch_to_an_assignment_for_thirty(teacher: CountingActor, tmp_path: Path) -> None:
+    teacher.press("welcome.create")
+    teacher.type("welcome.school", "Hill School")
+    teacher.type("welcome.name", "Grace Wanjiru")
+    teacher.press("welcome.create_now")
+    teacher.type("kit.typed", teacher.find("kit.key").text())
+    teacher.press("passphrase.written")
+    teacher.press("passphrase.continue", settle=True)
+
+    teacher.wait_until(lambda: teacher.window.focusWidget().objectName() == "class_setup.title")
+    teacher.type("class_setup.title", "6A")
+    teacher.type("class_setup.subject", "Science")
+    lines = [f"{number}. {name}" for number, name in enumerate([*NAMES, NAMES[0]], start=1)]
+    teacher.paste("class_setup.names", "\n\n".join(lines))
+    teacher.wait_for_text("30 new, 0 with an account, 1 left out")
+    teacher.wait_for_text("“31. Achieng Abdi” is left out")
+    assert find_accessibility_problems(teacher.window) == []
+    teacher.press("class_setup.create")
+    assert sorted(row.name for row in teacher.find("invitations.table").rows.rows) == NAMES
+    teacher.press("invitations.ok")
+    teacher.choose_file(tmp_path / "invitations.pdf")
+    teacher.wait_for_text("Saved to")
+    teacher.wait_until_closed("invitations")
+
+    teacher.press("course.setup.assignment", settle=True)
+    teacher.type("coursework.title", "Leaves")
+    teacher.press("coursework.ok", settle=True)
+    assert teacher.clicks <= MAX_CLICKS
+    assert teacher.fields <= MAX_FIELDS
+
+    teacher.press("nav.administrator", settle=True)
+    teacher.wait_for_text("0 of 30 submitted")
+    notices = [banner.text() for banner in teacher.page.findChildren(Banner) if banner.isVisible()]
+    assert [text for text in notices if not text.startswith("Storage is almost full")] == []  # the real disk
+    teacher.press("dashboard.back_up")
+    teacher.press("stick_backup.cancel")
+    teacher.press("dashboard.add_computer")
+    teacher.press("provisioning.cancel")
+    teacher.press("dashboard.attendance", settle=True)
+
+
+@pytest.mark.parametrize("step", ["save_cohort", "create_course", "link_cohort"])
+def test_set_up_is_finished_after_the_app_was_closed(open_app, monkeypatch, step: str) -> None:
+    reached = asyncio.Event()
+
+    async def stall(*_args: object, **_kwargs: object) -> None:
+        reached.set()
+        await asyncio.Event().wait()
+
+    ines = open_app("A").sign_in("ines")
+    ines.press("dashboard.teach")
+    ines.type("class_setup.title", "6A")
+    ines.find("class_setup.names").insertPlainText("\n".join(NAMES[:2]))
+    with monkeypatch.context() as patch:
+        patch.setattr(class_setup, step, stall)
+        ines.press("class_setup.create", settle=False)
+        ines.wait_until(reached.is_set)
+        ines.close()
+
+    ines = open_app("A").sign_in("ines")
+    ines.press("dashboard.teach")
+    ines.wait_for_text("0 new, 2 with an account")
+    ines.press("class_setup.replace")
+    ines.press("class_setup.create")
+    assert len(ines.find("invitations.table").rows.rows) == 2
+
+    session = ines.window.session
+    repeated = []
+    ines.run(
+        class_setup.set_up_class(session, title="6a", subject="", names=NAMES[0], on_invited=repeated.append)
+    )
+    assert not any(result.invitations for result in repeated), "printed invitations must keep working"
+    assert [row.name for row in ines.run(list_accounts(session)) if row.name in NAMES] == NAMES[:2]
+    assert [len(row.members) for row in ines.run(load_cohorts(session)) if row.title.upper() == "6A"] == [2]
+    assert [row.students for row in ines.run(list_courses(session)) if row.is_staff] == [2]
+
+
+def test_a_single_computer_still_reports_a_failed_backup(open_app, monkeypatch) -> None:
+    get_backup_state = dashboard.get_backup_state
+
+    async def after_failure(session):
+        return replace(await get_backup_state(session), folder="backups", failed_ms=1)
+
+    monkeypatch.setattr(dashboard, "get_backup_state", after_failure)
+    open_app("A").sign_in("ines").wait_for_text("The last backup failed.")

@@ -1,0 +1,65 @@
+"""School years in real windows."""
+
+from datetime import date
+
+from msgspec.structs import replace
+
+from lms_desktop.client.cohorts.cohorts import load_cohorts
+from lms_desktop.client.courses.years import load_years
+from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.school.gradebook.terms import TermsSave
+from lms_desktop.views.screen.page import Route
+from tests.support.terms import three_terms
+from tests.views.accessibility import find_label_problems
+
+
+def test_an_existing_school_confirms_its_year_and_prepares_the_next(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.window.session
+    autumn, spring, summer = three_terms(date.today())
+    ines.run(session.send(TermsSave((autumn, replace(spring, year="Typo"), summer)), label=""))
+    ines.wait_for_text("Confirm the school's years")
+    (prompt,) = (item for item in ines.run(load_inbox(session)) if item.kind is InboxKind.YEAR_SETUP)
+    ines.window.shell.context.open_inbox_item(prompt)
+    ines.wait_for_text("The school year This year overlaps Typo.")
+    ines.press("year_setup.correct")
+    ines.type("term_years.1", "This year")
+    ines.press("term_years.ok")
+    ines.wait_until(ines.find("year_setup.ok").isEnabled)
+    assert ines.run(load_years(session)) == []
+    assert find_label_problems(ines.dialog("year_setup")) == []
+    ines.press("year_setup.ok")
+
+    ines.find("terms.holidays").setPlainText(spring.first_day.isoformat())
+    ines.press("terms.next_year")
+    ines.press("terms.ok")
+    ines.wait_until_closed("terms")
+    this_year, next_year = ines.run(load_years(session))
+    assert [holiday.first for holiday in this_year.holidays] == [spring.first]
+
+    ines.window.shell.navigate(Route("people"))
+    ines.press("people.classes")
+    ines.find("classes.year").setCurrentText(next_year.name)
+    ines.press("classes.new")
+    ines.type("edit_class.title", "8A")
+    ines.press("edit_class.ok")
+    ines.wait_until_closed("edit_class")
+    ines.press("classes.ok")
+    assert [row.title for row in ines.run(load_cohorts(session, next_year.id))] == ["8A"]
+
+    ines.window.shell.navigate(Route("courses"))
+    ines.press("courses.new")
+    ines.type("course_dialog.title", "Maths 8A")
+    ines.type("course_dialog.code", "M8")
+    ines.find("course_dialog.years").setCurrentText(next_year.name)
+    ines.press("course_dialog.ok")
+    ines.wait_until_closed("course_dialog")
+
+    ines.window.shell.navigate(Route("school_settings"))
+    ines.press("settings.terms")
+    ines.press("terms.finish")
+    ines.press("terms.finish_ask.ok")
+    ines.wait_until_closed("terms")
+    ines.window.shell.navigate(Route("courses"))
+    ines.wait_for_text("Archived courses (This year)")
+    ines.wait_for_text(next_year.name)
