@@ -99,11 +99,17 @@ FULL_TIER_PACKAGES = {
     "iptables": "/usr/sbin/iptables",
     "util-linux": "/usr/bin/nsenter",
     "e2fsprogs": "/sbin/mkfs.ext4",
+    "dosfstools": "/sbin/mkfs.vfat",
+    "fusefat": "/usr/bin/fusefat",
+    # Old processors
+    "qemu-user": "/usr/bin/qemu-x86_64",
     # Model checking
     "spin": "/usr/bin/spin",
     "gcc": "/usr/bin/gcc",
     "libc6-dev": "/usr/include/stdio.h",
     # Installers and Wine
+    "systemd-container": "/usr/bin/systemd-nspawn",
+    "polkitd": "/usr/lib/polkit-1/polkitd",
     "adduser": "/usr/sbin/adduser",
     **PACKAGING_TOOLS,
 }

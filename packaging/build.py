@@ -43,7 +43,7 @@ def sources() -> Iterator[Path]:
         ROOT / "packaging" / name
         for name in ("contents.py", "elf.py", "licences.py", "native.py", "native.toml")
     )
-    for folder in ("lms_desktop", "resources", "packaging/frozen"):
+    for folder in ("lms_desktop", "resources", "docs", "packaging/frozen"):
         files = (path for path in (ROOT / folder).rglob("*") if path.is_file() and path.suffix != ".pyc")
         yield from sorted(files)
 

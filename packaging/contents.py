@@ -117,11 +117,14 @@ def excluded_modules() -> list[str]:
 
 
 def resources() -> Iterator[tuple[str, str]]:
-    """Yield (source file, folder in the bundle) for each runtime resource."""
+    """Yield (source file, folder in the bundle) for each runtime resource, including the guides."""
     for path in sorted((ROOT / "resources").rglob("*")):
         relative = path.relative_to(ROOT / "resources")
         if path.is_file() and not any(relative.match(pattern) for pattern in EXCLUDED_RESOURCES):
             yield str(path), str(Path("resources") / relative.parent)
+    for path in sorted((ROOT / "docs").rglob("*")):
+        if path.is_file():
+            yield str(path), str(path.parent.relative_to(ROOT))
 
 
 def search_models() -> list[SearchModel]:

@@ -56,6 +56,7 @@ Section: education
 Priority: optional
 Installed-Size: {size}
 Depends: {depends}
+Recommends: libnotify-bin | zenity | kdialog | x11-utils
 Description: {description}
 """
 DESCRIPTION = """\

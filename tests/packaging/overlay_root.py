@@ -81,6 +81,18 @@ class OverlayRoot:
         """Mount at `folder` a copy of this root whose changes are discarded, as with overlayroot."""
         return _mounted(self._enter, folder, self._packages, f"{self._folder}/upper:/")
 
+    def container_command(self, *options: str) -> tuple[str, ...]:
+        """Return the command line that boots systemd in the overlay, on a private network."""
+        # systemd-nspawn mounts its own /dev, /proc, /run and /tmp. The bind mount leaves ours out.
+        script = 'mount --bind "$0" "$0" && exec systemd-nspawn --boot --directory "$0" "$@"'
+        return (
+            *self._enter,
+            *("unshare", "--mount", "sh", "-c", script, str(self._folder / "root")),
+            *("--register=no", "--keep-unit", "--private-network", "--link-journal=no", "--console=pipe"),
+            f"--bind-ro={self._packages}:{PACKAGES}",
+            *options,
+        )
+
     def changes(self) -> set[str]:
         """Return the paths added, changed or deleted, except bookkeeping files and existing folders."""
         listing = subprocess.run(

@@ -22,25 +22,23 @@ from pypdf import PdfReader
 
 from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
-from lms_desktop.client.machines.machines import ask_sample_question, load_overview
-from lms_desktop.client.session import Session
+from lms_desktop.client.machines.machines import ask_sample_question
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
-from lms_desktop.protocol.local import TutorState
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.system.filesystem import write_atomically
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.packaging import tutor_sample
+from tests.packaging.booted_computer import STICK, USER, BootedComputer
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.course_exports import canvas_course, pack
-from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.support.templates import Templates
 from tests.tutor.model_folders import write_scripted_gpt2
@@ -458,6 +456,63 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
         assert root.run("cat", f"/{file}") == (Path("/") / file).read_text("utf-8"), file
 
 
+@pytest.fixture
+def computer(root: OverlayRoot, tmp_path: Path) -> BootedComputer:
+    if shutil.which("systemd-nspawn") is None:
+        pytest.skip("systemd-nspawn is not installed")
+    return BootedComputer(root, tmp_path)
+
+
+def test_under_systemd_a_school_is_backed_up_rebooted_updated_and_restored(computer: BootedComputer) -> None:
+    main_pid = ("systemctl", "show", "--value", "--property=MainPID", "lms-desktop")
+    with computer.powered_on():
+        computer.install("1.deb")
+        computer.mount("stick", STICK, USER)
+        computer.mount("nightly", "/mnt/usb", "lms-desktop")
+        computer.run("runuser", "-u", "lms-desktop", "--", "test", "-w", STICK, status=1)
+        computer.act("open_installed_app", "create_school", "back_up_to_stick", "back_up_nightly")
+
+    with computer.powered_on():
+        computer.act("see_that_the_nightly_drive_is_absent")
+        assert computer.run("ls", "-A", "/mnt/usb") == ""
+        old_pid = computer.run(*main_pid)
+        computer.install("2.deb")
+        assert computer.run(*main_pid) not in (old_pid, "0\n")
+        computer.act("sign_in")
+
+        computer.run("dpkg", "--purge", "lms-desktop")
+        computer.install("2.deb")
+        computer.mount("stick", STICK, USER)
+        computer.act("restore_from_stick", "sign_in")
+
+
+def test_under_systemd_the_service_obtains_its_sleep_lock(computer: BootedComputer) -> None:
+    with computer.powered_on():
+        computer.install("1.deb")
+        computer.act("see_the_sleep_lock_while_work_is_unsynced")
+
+
+@pytest.mark.llm
+def test_under_systemd_the_tutor_answers_inside_the_sandbox(
+    computer: BootedComputer, root: OverlayRoot, packages: Path
+) -> None:
+    shutil.move(build("tutor"), packages / "tutor.deb")
+    write_scripted_gguf(root.path / "srv" / "reciter", tutor_sample.SAMPLE_ANSWER)
+    with computer.powered_on():
+        computer.install("1.deb", "tutor.deb")
+        computer.run("lms-desktop", "tutor", "add-model", "/srv/reciter")
+        computer.act("create_school", "ask_tutor")
+
+
+def test_frozen_app_explains_an_old_cpu(bundle: Path, tmp_path: Path) -> None:
+    environment = minimal_environment(tmp_path) | {"GLIBC_TUNABLES": "glibc.cpu.hwcaps=-SSE4_2"}
+    result = subprocess.run(
+        [bundle / "lms-desktop"], env=environment, capture_output=True, text=True, timeout=60
+    )
+    assert result.returncode == 1
+    assert "does not support SSE4.2" in result.stderr
+
+
 def test_frozen_computer_keeps_its_data(root: OverlayRoot, tmp_path: Path) -> None:
     install(root, "1.deb")
     assert_frozen_computer_keeps_its_data(root, tmp_path)
@@ -511,7 +566,7 @@ def test_installed_gpu_add_on_answers_through_transformers(
     assert "cuda" not in depends
     assert list(root.path.glob("opt/lms-desktop/gpu-*/torch/lib/libtorch_cuda.so"))
     assert "NVIDIA's terms" in root.run("cat", "/usr/share/doc/lms-desktop-gpu/copyright")
-    text = "The source may be a spring in the mountains."
+    text = tutor_sample.SAMPLE_ANSWER
     write_scripted_gpt2(root.path / "tmp" / "safetensors", text)
     write_scripted_gguf(root.path / "tmp" / "gguf", text)
     root.run("chmod", "-R", "a+rX", "/tmp")
@@ -522,7 +577,7 @@ def test_installed_gpu_add_on_answers_through_transformers(
         await host_tutor(admin, school.nodes[0])
         for model in ("safetensors", "gguf"):
             await asyncio.to_thread(root.run, "lms-desktop", "tutor", "add-model", f"/tmp/{model}")
-            tutor = await wait_for_model(admin, model)
+            tutor = await tutor_sample.wait_for_model(admin, model)
             assert tutor.message == ""
             assert tutor.device == CPU_DEVICE or gpu_memory()
             answer = await ask_sample_question(admin, machine=tutor.number or 0)
@@ -532,22 +587,6 @@ def test_installed_gpu_add_on_answers_through_transformers(
         asyncio.run(ask_both_models())
     root.run("dpkg", "--remove", "lms-desktop-gpu")
     assert not [path for path in root.changes() if "/gpu-" in path or path.endswith("gpu.conf")]
-
-
-async def wait_for_model(admin: Session, model: str) -> TutorState:
-    """Return the state of the school's tutor once it generates with `model`, or reports a problem."""
-
-    async def loaded() -> list[TutorState]:
-        tutors = (await load_overview(admin)).tutors
-        running = [tutor for tutor in tutors if tutor.state != "unreachable"]
-        return [
-            tutor
-            for tutor in running
-            if tutor.message or (tutor.engine, tutor.model) == ("generative", model)
-        ]
-
-    (tutor,) = await eventually(loaded, timeout_s=300)
-    return tutor
 
 
 def installed_school(root: OverlayRoot, folder: Path) -> DemoSchool:

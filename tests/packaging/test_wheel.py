@@ -41,6 +41,7 @@ def test_the_wheel_has_every_resource_that_the_installers_have(wheel: Path) -> N
     expected = {f"lms_desktop/_{Path(file).relative_to(ROOT).as_posix()}" for file, _ in contents.resources()}
     with zipfile.ZipFile(wheel) as archive:
         assert "lms_desktop/_resources/theme.qss" in expected
+        assert "lms_desktop/_docs/guides/student.md" in expected
         assert expected <= set(archive.namelist())
 
 

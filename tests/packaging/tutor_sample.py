@@ -5,9 +5,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import TutorState
+from tests.support.polling import eventually
 from tests.tutor.scripted_gguf import write_scripted_gguf
 
 TEXT = "Reefs grow in warm and clear water. They bleach when the water is too warm for long."
+SAMPLE_ANSWER = "The source may be a spring in the mountains."
+"""A sentence that the passage of the app's sample question supports."""
 
 Run = Callable[..., tuple[int, str]]
 """Runs the installed program with arguments and returns (exit status, output)."""
@@ -41,3 +47,19 @@ def ask(run: Run, folder: Path, mapped_folder: str) -> tuple[str, Any]:
     assert status == 0, output
     report = json.loads((folder / "out.json").read_text("utf-8"))
     return report["model"], report["questions"][0]
+
+
+async def wait_for_model(admin: Session, model: str) -> TutorState:
+    """Return the state of the school's tutor once it generates with `model`, or reports a problem."""
+
+    async def loaded() -> list[TutorState]:
+        tutors = (await load_overview(admin)).tutors
+        running = [tutor for tutor in tutors if tutor.state != "unreachable"]
+        return [
+            tutor
+            for tutor in running
+            if tutor.message or (tutor.engine, tutor.model) == ("generative", model)
+        ]
+
+    (tutor,) = await eventually(loaded, timeout_s=300)
+    return tutor
