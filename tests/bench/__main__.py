@@ -44,6 +44,7 @@ NAMES = (
     "safety_languages",
     "school_year",
     "spelling",
+    "stalls",
     "terms",
     "upgrade",
 )

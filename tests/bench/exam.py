@@ -29,6 +29,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.deadlines import HOUR
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.bench import kolibri_load
 from tests.bench.kolibri_load import ANSWER, CLIENTS, QUESTIONS, SAVE_INTERVAL_S, p95
 from tests.e2e.lab import Classroom, temporary_classroom
@@ -64,16 +65,11 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
         await wait_for_voters(lab.school.nodes)
         students = await enrol_students(lab, count)
         log_before = await measure_log_bytes(lab)
-        key = sample_quiz(*["short_answer"] * QUESTIONS, settings=QuizSettings(minutes=60, exam_mode=True))
-        quiz = await open_exam(lab.instructor, lab.course, students, key)
-        attempts = [await start_attempt(student, quiz.assignment) for student in students]
-        for attempt in attempts:  # so that every save has its full size
-            for item in range(QUESTIONS):
-                attempt.answer(Response(item, (ANSWER,)))
+        quiz, attempts = await start_exam(lab, students)
         unsaved_s = max(
             await asyncio.gather(*(_longest_unsaved_s(attempt, seconds) for attempt in attempts[:CLIENTS]))
         )
-        throughput = await _saturate(attempts[:CLIENTS], seconds)
+        throughput = await saturate(attempts[:CLIENTS], seconds)
         latencies = await _pace(attempts, rounds)
         for student, attempt in zip(students, attempts, strict=True):
             for _checkpoint in range(CHECKPOINT_INTERVAL_MS, HOUR, CHECKPOINT_INTERVAL_MS):
@@ -105,6 +101,16 @@ async def enrol_students(lab: Classroom, count: int) -> list[Session]:
     return students
 
 
+async def start_exam(lab: Classroom, students: list[Session]) -> tuple[QuizRow, list[QuizAttempt]]:
+    key = sample_quiz(*["short_answer"] * QUESTIONS, settings=QuizSettings(minutes=60, exam_mode=True))
+    quiz = await open_exam(lab.instructor, lab.course, students, key)
+    attempts = [await start_attempt(student, quiz.assignment) for student in students]
+    for attempt in attempts:  # so that every save has its full size
+        for item in range(QUESTIONS):
+            attempt.answer(Response(item, (ANSWER,)))
+    return quiz, attempts
+
+
 async def _answer(attempt: QuizAttempt, number: int) -> None:
     """Change one answer and wait until it is on two disks, so that no save is ever coalesced."""
     attempt.answer(Response(number % QUESTIONS, (f"{ANSWER} {number}",)))
@@ -129,7 +135,7 @@ async def _longest_unsaved_s(attempt: QuizAttempt, seconds: int) -> float:
     return longest_s
 
 
-async def _saturate(attempts: Sequence[QuizAttempt], seconds: int) -> dict[str, float]:
+async def saturate(attempts: Sequence[QuizAttempt], seconds: int) -> dict[str, float]:
     processes = [psutil.Process(), *psutil.Process().children()]
     cpu_before, started_at = _cpu_s(processes), time.perf_counter()
 

@@ -7,19 +7,20 @@ what the student meant and is not flagged. A page is *misassigned* if it is iden
 CPU time is for one greyscale 200 dpi PDF with nine questions per page, and includes starting each program.
 Install the peer with `apt install auto-multiple-choice`. With `--folder`, real marks are read too: clone
 iansan5653/open-mcr and Udayraj123/OMRChecker into that folder.
+
+The `sheets` metrics are for small answer sheets. `paper_sheets` lists the programs that they need.
 """
 
 import random
-import resource
 import shutil
 import tempfile
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import closing
+from itertools import cycle
 from pathlib import Path
 
-import psutil
-
+from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.page_reader import read_scanned_page
 from lms_desktop.documents.paper.printing import PrintedTest
@@ -28,11 +29,18 @@ from lms_desktop.documents.paper.scan_formats import open_scan
 from tests.bench.paper_amc import PROGRAM, amc_cpu_seconds
 from tests.bench.paper_real import omr_checker_sheets, open_mcr_sheets, read_real_sheet
 from tests.bench.paper_scans import DEGRADATIONS, DPI, Degradation, greyscale
-from tests.support.paper import print_bubble_test, scan, scanner_pdf, write_copies
+from tests.bench.paper_sheets import (
+    UNCLEAR,
+    cpu_seconds,
+    cut_crookedly,
+    scanimage,
+    sit_test,
+    through_cups,
+)
+from tests.support.paper import WrittenPage, print_bubble_test, scan, scanner_pdf, write_copies
 
 FIRST_SEED = 1_000
 """The reader was tuned on lower seeds."""
-UNCLEAR = 0.12
 QUESTIONS_PER_PAGE = 9
 QUESTIONS_PER_SHEET = 48
 
@@ -54,6 +62,7 @@ def measure(quick: bool, folder: Path | None = None) -> dict[str, float]:
     metrics |= _rates("degraded", degraded)
     for name in ("pages", "misassigned_pages", "unidentified_pages"):
         metrics[f"{name}_count"] = scans[name] + degraded[name]
+    metrics |= sheet_metrics(rounds=1 if quick else 2)
     return metrics | (_real_metrics(folder) if folder else {})
 
 
@@ -62,14 +71,42 @@ def _read_simulated(tests: Iterable[PrintedTest], degrade: Degradation, seed: in
     counts = Counter[str]()
     for test in tests:
         for page in write_copies(test.copies, test.layout, rng.getrandbits(32), unclear=UNCLEAR, dpi=DPI):
-            file = open_scan(degrade(page.image, rng))
-            assert not isinstance(file, str)
-            reading = read_scanned_page(file, 0, [test.layout]).reading
-            counts["pages"] += 1
-            if reading.code == page.code:
-                counts += _compare(reading.bubbles, page.intended)
-            else:
-                counts["misassigned_pages" if reading.code else "unidentified_pages"] += 1
+            counts += _read_side(degrade(page.image, rng), [page], test.layout)
+    return counts
+
+
+def sheet_metrics(rounds: int) -> dict[str, float]:
+    """In each round, every degradation gets four sheets in one image, and four cut sheets one at a time."""
+    layout, sides = sit_test(FIRST_SEED)
+    printed = cycle(map(through_cups, sides))
+    rng = random.Random(FIRST_SEED)
+    together = Counter[str]()
+    singly = Counter[str]()
+    for degrade in (greyscale, scanimage, *DEGRADATIONS) * rounds:
+        side = next(printed)
+        together += _read_side(degrade(side.image, rng), side.sheets, layout)
+        for part in cut_crookedly(side, rng):
+            singly += _read_side(degrade(part.image, rng), part.sheets, layout)
+    metrics: dict[str, float] = {"sheets_sides_count": len(sides)}
+    for name, counts in (("sheets_together", together), ("sheets_singly", singly)):
+        metrics |= _rates(name, counts)
+        for key in ("pages", "misassigned_pages", "unidentified_pages"):
+            metrics[f"{name}_{key}_count"] = counts[key]
+    return metrics
+
+
+def _read_side(data: bytes, pages: Sequence[WrittenPage], layout: PrintLayout) -> Counter[str]:
+    file = open_scan(data)
+    assert not isinstance(file, str)
+    unread = {page.code: page for page in pages}
+    counts = Counter(pages=len(pages))
+    for result in read_scanned_page(file, 0, [layout]):
+        code = result.reading.code
+        if code in unread:
+            counts += _compare(result.reading.bubbles, unread.pop(code).intended)
+        elif code is not None:
+            counts["misassigned_pages"] += 1
+    counts["unidentified_pages"] = len(unread)
     return counts
 
 
@@ -106,10 +143,10 @@ def _cpu_metrics(pages: int) -> dict[str, float]:
     rng = random.Random(FIRST_SEED)
     written = write_copies(test.copies, test.layout, FIRST_SEED, dpi=DPI)
     pdf = scanner_pdf([scan(page.image, rng) for page in written], DPI)
-    before = _cpu_seconds()
+    before = cpu_seconds()
     with closing(ScanFile(pdf, "scan.pdf")) as file:
-        codes = [file.read_page(index, [test.layout]).reading.code for index in range(file.open())]
-    metrics = {"page_cpu_ms": 1_000 * (_cpu_seconds() - before) / pages}
+        codes = [file.read_page(index, [test.layout])[0].reading.code for index in range(file.open())]
+    metrics = {"page_cpu_ms": 1_000 * (cpu_seconds() - before) / pages}
     assert codes == [page.code for page in written]
     assert len(codes) == pages
     if shutil.which(PROGRAM):
@@ -119,10 +156,3 @@ def _cpu_metrics(pages: int) -> dict[str, float]:
             )
         metrics["cpu_ratio"] = metrics["page_cpu_ms"] / metrics["amc_page_cpu_ms"]
     return metrics
-
-
-def _cpu_seconds() -> float:
-    """Return the time of this process and its subprocesses, which count only once they have been reaped."""
-    psutil.wait_procs(psutil.Process().children(), timeout=30)
-    usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-    return sum(usage.ru_utime + usage.ru_stime for usage in usages)
