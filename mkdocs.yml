@@ -29,6 +29,7 @@ nav:
       - guides/paper-tests.md
       - guides/paper-commands.md
       - guides/administrator.md
+      - guides/next-year.md
       - guides/data-protection.md
       - guides/scripting.md
       - guides/home-access.md
