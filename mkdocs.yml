@@ -50,4 +50,5 @@ nav:
       - protocol.md
       - messages.md
       - limits.md
+      - known-limitations.md
       - benchmarks.md

@@ -172,6 +172,7 @@ _TEACHING_GUIDES = (
     "guides/languages.md",
     "guides/next-year.md",
     "guides/data-protection.md",
+    "known-limitations.md",
     "tutorial.md",
 )
 _ADMINISTRATION_GUIDES = (
