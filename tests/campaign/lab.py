@@ -12,6 +12,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
+from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.machine import identity
@@ -61,13 +62,23 @@ class Lab(DemoSchool):
         *,
         disks: bool,
         storage_nodes: int = 0,
+        node_argv: tuple[str, ...] = (),
+        timeouts: ClientTimeouts = INTERACTIVE,
     ) -> None:
         self.folder = folder
         self.storage_nodes = storage_nodes or len(names)
         self.people = []
         self.machines = tuple(
             Machine(
-                name, folder / name, *ports[index], (), host=network.host(index), index=index, network=network
+                name,
+                folder / name,
+                *ports[index],
+                (),
+                host=network.host(index),
+                index=index,
+                network=network,
+                node_argv=node_argv,
+                timeouts=timeouts,
             )
             for index, name in enumerate(names)
         )
@@ -76,19 +87,23 @@ class Lab(DemoSchool):
             for machine in self.machines:
                 machine.mount()
 
+    async def join_other_nodes(self, administrator: Session) -> None:
+        """Join every machine after the first, including those that do not become voters by themselves."""
+        await super().join_other_nodes(administrator)
+        for machine in self.machines[INITIAL_MACHINES:]:
+            await machine.restart()
+            await setup.join_school(machine.link, provisioning=self.folder / "provisioning.json")
+            if machine in self.machines[: self.storage_nodes]:
+                await machines.set_storage_node(
+                    administrator, machine=await wait_for_machine_id(machine), storage_node=True
+                )
+
     async def open(self, students: int) -> Participants:
         """Create the school, join all machines and sign the users in."""
         admin = await self.create_cluster()
         invitations = [
             await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])
         ]
-        for machine in self.machines[INITIAL_MACHINES:]:
-            await machine.restart()
-            await setup.join_school(machine.link, provisioning=self.folder / "provisioning.json")
-            if machine in self.machines[: self.storage_nodes]:
-                await machines.set_storage_node(
-                    admin, machine=await wait_for_machine_id(machine), storage_node=True
-                )
         instructor = await self.first_sign_in(self.machines[0], invitations[0])
         workstations = self.machines[-students:]
         sessions = [

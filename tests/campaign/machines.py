@@ -21,12 +21,14 @@ class Machine(Computer):
     """A demo machine with hooks for fault injection.
 
     Attributes:
+        node_argv: Runs the node in place of the default command. `set_clock` does not affect it.
         disk_generation: Incremented when the disk is replaced; data only on earlier ones may be lost.
         is_disrupted: The disk is full or the machine is rejoining.
         disruptions: How often `is_disrupted` has been set.
     """
 
     timeouts: ClientTimeouts = INTERACTIVE
+    node_argv: tuple[str, ...] = ()
     disk_generation: int = 0
     disruptions: int = 0
     is_disrupted: bool = False
@@ -41,7 +43,7 @@ class Machine(Computer):
 
     def set_clock(self, ahead_ms: int) -> None:
         """Skew the clock forward from the next start."""
-        node = node_command(snapshot_interval=SNAPSHOT_INTERVAL, ahead_ms=ahead_ms)
+        node = self.node_argv or node_command(snapshot_interval=SNAPSHOT_INTERVAL, ahead_ms=ahead_ms)
         disk_prefix = self.slow_disk.command_prefix if self.slow_disk is not None else ()
         self.command = (*self.network.command_prefix(self.index), *disk_prefix, *node)
 

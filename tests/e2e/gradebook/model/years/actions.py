@@ -8,9 +8,19 @@ from dataclasses import dataclass, field
 from datetime import date, timedelta
 from typing import Literal, NamedTuple
 
+from tests.campaign.schedule import Fault, FaultKind
+
 DAY = timedelta(days=1)
 ADMINISTRATOR = "administrator"
+COMPUTERS = "ABCD"
+STORAGE_NODES = 3
+"""The first computers of a lab are its storage nodes. The last one is a workstation."""
+SUDDEN_FAULTS = (FaultKind.POWER_CUT, FaultKind.BLACKOUT)
 Mark = Literal["present", "late", "absent", "excused"]
+Kind = Literal["files", "discussion", "quiz", "paper"]
+ANSWER_KEY = "12"
+"""The right answer to each question of every quiz and paper test. Each is a digit."""
+QUESTION_POINTS = (4, 6)
 
 
 class Term(NamedTuple):
@@ -61,12 +71,18 @@ Group = Course | SchoolClass
 
 
 class Assignment(NamedTuple):
-    """Work that is due `due_after` days after the start of its term. It is never submitted in the app."""
+    """Work that is due `due_after` days after the start of its term."""
 
     title: str
     term_number: int
     due_after: int
     points: int
+    kind: Kind = "files"
+
+    @property
+    def has_questions(self) -> bool:
+        """Whether the app scores it. A course copy has such work only as a draft."""
+        return self.kind in ("quiz", "paper")
 
 
 class RosterRow(NamedTuple):
@@ -307,6 +323,38 @@ class Resit(Action):
     percent: int | None
 
 
+# Classwork
+
+
+@dataclass(frozen=True)
+class PublishQuiz(Action):
+    """Publish last year's copy of a quiz or paper test. Without one, write it first."""
+
+    course: Course
+    assignment: Assignment
+
+
+@dataclass(frozen=True)
+class Submit(Action):
+    """Students upload a file, post or take a quiz, or the teacher confirms their paper scripts.
+
+    Attributes:
+        work: By student, the text of the file or post, or one digit for each question.
+    """
+
+    course: Course
+    assignment: Assignment
+    work: dict[str, str]
+
+
+@dataclass(frozen=True)
+class ScoreQuiz(Action):
+    """Let the app score a quiz or paper test, and release the grades."""
+
+    course: Course
+    assignment: Assignment
+
+
 # Accidents and mistakes
 
 
@@ -342,3 +390,36 @@ class Refused(Action):
     """An action that must fail with an error for the user, and change nothing."""
 
     action: Action
+
+
+# Computers
+
+
+class ComputerAction(Action):
+    """Something that needs several computers, and must leave the school's records as they are."""
+
+
+@dataclass(frozen=True)
+class Inject(ComputerAction):
+    """A fault begins as soon as the previous action is acknowledged, and ends before the next one."""
+
+    fault: Fault
+
+
+@dataclass(frozen=True)
+class During(Action):
+    """A fault begins when an action has sent this many commands, or at its end if it has fewer."""
+
+    fault: Fault
+    action: Action
+    commands: int
+
+
+@dataclass(frozen=True)
+class BackUp(ComputerAction):
+    """Make a backup now. From then on, the school also makes one every night."""
+
+
+@dataclass(frozen=True)
+class Restore(ComputerAction):
+    """Every computer is lost. Restore the latest backup on a new one, and join three more."""

@@ -18,6 +18,7 @@ from lms_desktop.client.report_cards.transcripts import load_transcript
 from lms_desktop.school.report_cards.cards import CardSubject, ReportCard, list_released_cards
 from lms_desktop.school.report_cards.term_reports import AttendanceCounts
 from tests.e2e.gradebook.model.checks import expect
+from tests.e2e.gradebook.model.years import classwork
 from tests.e2e.gradebook.model.years.actions import ADMINISTRATOR, Course, Group
 from tests.e2e.gradebook.model.years.driver import Driver
 from tests.e2e.gradebook.model.years.oracle import Attendance, Card, Oracle, Report, class_of
@@ -25,12 +26,14 @@ from tests.e2e.gradebook.model.years.oracle import Attendance, Card, Oracle, Rep
 
 async def check_years(driver: Driver, oracle: Oracle, years: tuple[int, ...]) -> None:
     """Check these years' classes and courses, and every student's account and own cards."""
+    await driver.check_computers()
     accounts = await list_accounts(driver.admin)
     expect("leavers", {driver.person_with(row.person) for row in accounts if not row.active}, oracle.inactive)
     for year in years:
         await _check_lists(driver, oracle, year)
         for course in oracle.courses(year):
             await _check_gradebook(driver, oracle, course)
+            await _check_work(driver, oracle, course)
         await _check_signed_cards(driver, oracle, year)
     for group in oracle.teachers:
         if group.year in years:
@@ -93,6 +96,22 @@ async def _check_gradebook(driver: Driver, oracle: Oracle, course: Course) -> No
         if student in current - oracle.inactive:
             own = await load_gradebook(driver.sessions[student], course=course_id)
             expect(f"totals that {student} sees in {course}", list(map(_totals, own.lines)), [predicted])
+
+
+async def _check_work(driver: Driver, oracle: Oracle, course: Course) -> None:
+    """The teacher reads each piece of work exactly once, and so does its student during the year."""
+    book = oracle.books[course]
+    for assignment in book.submitted:
+        row = await driver.find_assignment(course, assignment)
+        work = classwork.KINDS[assignment.kind](driver.teacher(course), row)
+        predicted = book.work_for(assignment)
+        actual = {driver.person_with(student_id): text for student_id, text in (await work.read()).items()}
+        expect(f"work for {assignment.title} in {course}", actual, predicted)
+        if course.year in oracle.finished:
+            continue
+        for student in sorted(predicted.keys() & oracle.members(course)):
+            own = await work.read_own(driver.sessions[student])
+            expect(f"work that {student} sees for {assignment.title} in {course}", own, predicted[student])
 
 
 def _attendance(counts: AttendanceCounts) -> Attendance:

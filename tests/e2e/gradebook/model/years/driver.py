@@ -28,6 +28,7 @@ from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
@@ -38,6 +39,7 @@ from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.rollover import course_setup, starting
 from lms_desktop.client.rollover.planning import Progression, RolloverChoices
 from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ZONE, DemoSchool
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.attendance.attendance import Mark
@@ -47,7 +49,7 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.years import SchoolYear
-from tests.e2e.gradebook.model.years import actions
+from tests.e2e.gradebook.model.years import actions, classwork
 from tests.e2e.gradebook.model.years.actions import (
     ADMINISTRATOR,
     DAY,
@@ -118,10 +120,29 @@ class Driver:
         self.sessions[person] = session
 
     async def _accept(self, person: str, invitation: PrintableInvitation) -> None:
-        self._keep_session(person, await self.school.first_sign_in(self.school.nodes[0], invitation))
+        self._keep_session(person, await self.school.first_sign_in(self._choose_computer(), invitation))
+        await self.sync()
+
+    def _choose_computer(self) -> DemoNode:
+        """Return the computer on which the next invitation is accepted."""
+        return self.school.nodes[0]
+
+    async def _sign_in_again(self, person: str) -> None:
+        session = self.sessions[person]
+        passphrases = {account.username: account.passphrase for account in self.school.people}
+        self._keep_session(
+            person, await accounts.sign_in_again(session, passphrases[session.person.username])
+        )
+
+    async def sync(self) -> None:
+        """Wait until everyone's computer shows what has been committed. A single node always does."""
+
+    async def check_computers(self) -> None:
+        """Check that the computers agree with each other."""
 
     async def _rewrap(self) -> None:
         """Let every teacher's app do its background work."""
+        await self.sync()
         for teacher in sorted(set(self._teachers.values())):
             await Rewrapper(self.sessions[teacher]).run()
             await settle_outbox(self.sessions[teacher])
@@ -136,6 +157,11 @@ class Driver:
             self.years[year] = saved
             terms = years.terms_of(saved, await load_terms(self.admin))
             self.terms |= {Term(year, number): term for number, term in enumerate(terms)}
+
+    async def run(self, action: actions.Action) -> None:
+        """Perform an action once its user can see the results of the earlier ones."""
+        await self.sync()
+        await self.perform(action)
 
     @singledispatchmethod
     async def perform(self, action: actions.Action) -> None:
@@ -260,6 +286,7 @@ class Driver:
     async def _reactivate(self, action: actions.Reactivate) -> None:
         await people.set_active(self.admin, person=self.id_of(action.student), active=True)
         await self._rewrap()
+        await self._sign_in_again(action.student)
 
     @perform.register
     async def _erase(self, action: actions.Erase) -> None:
@@ -331,9 +358,15 @@ class Driver:
         self._teachers[course] = action.teacher
         await cohorts.link_cohort(teacher, course=course_id, cohort=self.class_ids[course.school_class])
         for work in action.assignments:
-            due = self.terms[Term(course.year, work.term_number)].first_day + work.due_after * DAY
-            content = assignments.Assignment(work.title, "", None, noon(due), ZONE, 100 * work.points)
+            content = assignments.Assignment(
+                work.title, "", None, self._due(course, work), ZONE, 100 * work.points
+            )
+            if work.kind == "discussion":
+                content = structs.replace(content, submission_type=assignments.SubmissionType.DISCUSSION)
             await add_assignment(teacher, course=course_id, content=content)
+
+    def _due(self, course: Course, work: actions.Assignment) -> int:
+        return noon(self.terms[Term(course.year, work.term_number)].first_day + work.due_after * DAY)
 
     @perform.register
     async def _copy_course(self, action: actions.CopyCourse) -> None:
@@ -374,7 +407,7 @@ class Driver:
         assert not failed, failed
         row = book.columns[column].assignment
         assert row is not None
-        await release_grades(teacher, preview=await preview_release(teacher, assignment=row.assignment))
+        await _release_drafts(teacher, row.assignment)
 
     @perform.register
     async def _take_attendance(self, action: actions.TakeAttendance) -> None:
@@ -416,6 +449,39 @@ class Driver:
             if record.content.code not in codes:
                 codes.append(record.content.code)
 
+    # Classwork
+
+    async def find_assignment(self, course: Course, work: actions.Assignment) -> assignments.AssignmentRow:
+        rows = await self.teacher(course).query(assignments.list_assignments, self.course_ids[course])
+        (row,) = (row for row in rows if row.content.title == work.title)
+        return row
+
+    @perform.register
+    async def _publish_quiz(self, action: actions.PublishQuiz) -> None:
+        course = action.course
+        due_ms = self._due(course, action.assignment)
+        await classwork.publish_quiz(self.teacher(course), self.course_ids[course], action.assignment, due_ms)
+
+    @perform.register
+    async def _submit(self, action: actions.Submit) -> None:
+        teacher = self.teacher(action.course)
+        row = await self.find_assignment(action.course, action.assignment)
+        if action.assignment.kind == "discussion":
+            await Rewrapper(teacher).run()  # This gives the class the topic's key.
+            await self.sync()
+        work = classwork.KINDS[action.assignment.kind](teacher, row)
+        received = await work.read()  # A fault may have interrupted this action.
+        for student, text in action.work.items():
+            if self.id_of(student) not in received:
+                await work.submit(self.sessions[student], text)
+
+    @perform.register
+    async def _score_quiz(self, action: actions.ScoreQuiz) -> None:
+        teacher = self.teacher(action.course)
+        row = await self.find_assignment(action.course, action.assignment)
+        assert await QuizScorer(teacher, row.assignment).score()
+        await _release_drafts(teacher, row.assignment)
+
     # Accidents and mistakes
 
     @perform.register
@@ -425,7 +491,7 @@ class Driver:
         sheet = await self._load_term_sheet(course, action.term)
         lines = [line for line in sheet.lines if self.person_with(line.student) in action.grade.points]
         await self.perform(actions.CloseTerm(action.term))
-        await self.perform(action.grade)
+        await self.run(action.grade)
         batch = await issuing.issue_reports(self.teacher(course), sheet, lines)
         assert len(batch.rejected) == len(lines), "a closed term accepted a grade without a correction"
 
@@ -443,10 +509,7 @@ class Driver:
 
         with patch.object(session, "wait_for_outcome", wait_or_stop), suppress(_AppStoppedError):
             await self.perform(action.action)
-        passphrases = {account.username: account.passphrase for account in self.school.people}
-        self._keep_session(
-            person, await accounts.sign_in_again(session, passphrases[session.person.username])
-        )
+        await self._sign_in_again(person)
         await settle_outbox(self.sessions[person])
         await self.perform(action.action)
 
@@ -463,6 +526,12 @@ class Driver:
         with suppress(ClientError):
             await self.perform(action.action)
             raise AssertionError("the school did not refuse this")
+
+
+async def _release_drafts(teacher: Session, assignment_id: int) -> None:
+    preview = await preview_release(teacher, assignment=assignment_id)
+    if any(line.will_release for line in preview.lines):
+        await release_grades(teacher, preview=preview)
 
 
 def _new_calendar(year: int, terms: tuple[Dates, ...]) -> tuple[SchoolYear, list[SchoolTerm]]:

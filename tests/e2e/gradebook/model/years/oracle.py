@@ -14,7 +14,9 @@ from typing import NamedTuple
 from tests.e2e.gradebook.model.oracle import round_half_up
 from tests.e2e.gradebook.model.years import actions
 from tests.e2e.gradebook.model.years.actions import (
+    ANSWER_KEY,
     DAY,
+    QUESTION_POINTS,
     Assignment,
     Course,
     Dates,
@@ -67,14 +69,25 @@ class Card(NamedTuple):
 
 @dataclass
 class Book:
-    """A course's content and grades. `issuers` has the teacher who issued each of `reports`."""
+    """A course's content and grades.
+
+    Attributes:
+        submitted: The assignments that have received work, even if it has since been erased.
+        issuers: The teacher who issued each of `reports`.
+    """
 
     assignments: tuple[Assignment, ...] = ()
     term_weights: tuple[int, ...] | None = None
     missing_as_zero: bool = False
+    submitted: list[Assignment] = field(default_factory=list)
+    work: dict[tuple[Assignment, str], str] = field(default_factory=dict)
     points: dict[tuple[Assignment, str], int] = field(default_factory=dict)
     reports: dict[tuple[Term, str], Report] = field(default_factory=dict)
     issuers: dict[tuple[Term, str], str] = field(default_factory=dict)
+
+    def work_for(self, assignment: Assignment) -> dict[str, str]:
+        """Return what each student submitted."""
+        return {student: work for (each, student), work in self.work.items() if each == assignment}
 
 
 def class_of(group: Group) -> SchoolClass:
@@ -183,6 +196,8 @@ class Oracle:
             for assignment in book.assignments
             if assignment.term_number == term.number
             and (assignment, student) not in book.points
+            and (assignment, student) not in book.work
+            and assignment.kind != "paper"
             and self.due(course.year, assignment) < self.today
             and student in self.members(course, self.due(course.year, assignment))
         ]
@@ -246,7 +261,12 @@ class Oracle:
 
     @apply.register
     def _change_nothing(
-        self, action: actions.Check | actions.CheckDocuments | actions.Refused | actions.ResetPassphrase
+        self,
+        action: actions.Check
+        | actions.CheckDocuments
+        | actions.Refused
+        | actions.ResetPassphrase
+        | actions.ComputerAction,
     ) -> None:
         pass
 
@@ -330,6 +350,7 @@ class Oracle:
         for group in self.teachers:
             self.marks[group, student].clear()
         for book in self.books.values():
+            book.work = {key: work for key, work in book.work.items() if student not in key}
             book.points = {key: points for key, points in book.points.items() if student not in key}
             book.reports = {key: report for key, report in book.reports.items() if student not in key}
 
@@ -390,7 +411,8 @@ class Oracle:
 
     def _copy_into(self, course: Course) -> None:
         source = self.books[course.in_year(course.year - 1)]
-        self.books[course] = Book(source.assignments, source.term_weights, source.missing_as_zero)
+        published = tuple(each for each in source.assignments if not each.has_questions)
+        self.books[course] = Book(published, source.term_weights, source.missing_as_zero)
 
     @apply.register
     def _create_course(self, action: actions.CreateCourse) -> None:
@@ -407,6 +429,24 @@ class Oracle:
     def _grade(self, action: actions.Grade) -> None:
         for student, points in action.points.items():
             self.books[action.course].points[action.assignment, student] = points
+
+    @apply.register
+    def _publish_quiz(self, action: actions.PublishQuiz) -> None:
+        self.books[action.course].assignments += (action.assignment,)
+
+    @apply.register
+    def _submit(self, action: actions.Submit) -> None:
+        self.books[action.course].submitted.append(action.assignment)
+        for student, work in action.work.items():
+            self.books[action.course].work[action.assignment, student] = work
+
+    @apply.register
+    def _score_quiz(self, action: actions.ScoreQuiz) -> None:
+        book = self.books[action.course]
+        for student, answers in book.work_for(action.assignment).items():
+            questions = zip(answers, ANSWER_KEY, QUESTION_POINTS, strict=True)
+            earned = [points for answer, right, points in questions if answer == right]
+            book.points[action.assignment, student] = sum(earned)
 
     @apply.register
     def _take_attendance(self, action: actions.TakeAttendance) -> None:
@@ -457,5 +497,5 @@ class Oracle:
         self.apply(action.grade)
 
     @apply.register
-    def _interrupted(self, action: actions.Interrupted) -> None:
+    def _interrupted(self, action: actions.Interrupted | actions.During) -> None:
         self.apply(action.action)

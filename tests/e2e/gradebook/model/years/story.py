@@ -46,16 +46,16 @@ _SURNAMES = ("Said", "Otieno", "Mwangi", "Patel", "Kim", "Noor", "Berg", "Sato",
 
 def write_story(seed: int, years: int = 3, *, follows_guides: bool = False) -> list[Action]:
     """Return a school's actions. If it `follows_guides`, nothing unusual happens."""
-    writer = _Writer(seed, follows_guides=follows_guides)
-    story = []
-    for action in writer.write(years):
-        writer.school.apply(action)
-        story.append(action)
-    return story
+    return StoryWriter(seed, follows_guides=follows_guides).write(years)
 
 
-class _Writer:
-    def __init__(self, seed: int, *, follows_guides: bool) -> None:
+class StoryWriter:
+    """Writes one story. Any further random choice here changes the story of every seed."""
+
+    assignments: tuple[Assignment, ...] = ASSIGNMENTS
+    """What a new course starts with."""
+
+    def __init__(self, seed: int, *, follows_guides: bool = False) -> None:
         self.school = Oracle()
         self._random = random.Random(seed)
         self._follows_guides = follows_guides
@@ -69,7 +69,14 @@ class _Writer:
         self._repeaters: tuple[str, ...] = ()
         self._newcomers: list[RosterRow] = []
 
-    def write(self, years: int) -> Iterator[Action]:
+    def write(self, years: int) -> list[Action]:
+        story = []
+        for action in self._write_years(years):
+            self.school.apply(action)
+            story.append(action)
+        return story
+
+    def _write_years(self, years: int) -> Iterator[Action]:
         self._calendars = [self._draw_calendar(year) for year in range(years)]
         yield from self._found_school()
         for year in range(years):
@@ -146,7 +153,9 @@ class _Writer:
         for school_class in self.school.classes(0):
             yield actions.SetClassTeacher(school_class, self._any_teacher())
             for subject in SUBJECTS[school_class.title]:
-                yield actions.CreateCourse(Course(school_class, subject), self._any_teacher(), ASSIGNMENTS)
+                yield actions.CreateCourse(
+                    Course(school_class, subject), self._any_teacher(), self.assignments
+                )
         for teacher in self.school.staff:
             yield actions.SignIn(teacher)
         yield from self._change_settings()
