@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from functools import cache
-from itertools import takewhile
+from itertools import repeat, takewhile
 from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, cast, dataclass_transform, overload
 
 import msgspec
@@ -115,7 +115,11 @@ def added_fields(record: type[Record]) -> dict[str, AddedField]:
 @cache
 def has_additions(record: type[Record]) -> bool:
     """Return whether a record of this type could contain anything from after rules version 1."""
-    pending: list[Any] = [record]
+    return _may_have_additions(record)
+
+
+def _may_have_additions(annotation: Any) -> bool:
+    pending = [annotation]
     seen = set()
     while pending:
         hint = pending.pop()
@@ -179,11 +183,13 @@ def _encoded_fields(record: Record) -> list[object]:
     return fields
 
 
-_SCALARS: Final = frozenset({int, str, bytes, bool, msgspec.Raw})
+_SCALARS: Final = frozenset({int, str, bytes, bool, type(None), msgspec.Raw})
 
 
 def _omit_unused_fields(value: object) -> object:
     if isinstance(value, (tuple, list)):
+        if _SCALARS.issuperset(map(type, value)):
+            return value
         parts = value
     elif isinstance(value, Record) and has_additions(type(value)):
         parts = as_array(value, _encoded_fields(value))
@@ -253,14 +259,49 @@ def is_writable_at(value: Record, data: bytes, version: int) -> bool:
 
     It must not spell out an added field that `encode` omits, because older builds would reject it.
     """
-    untyped = msgspec.msgpack.decode
-    return required_version(value) <= version and not _has_longer_array(untyped(data), untyped(encode(value)))
+    return _is_writable(value, msgspec.msgpack.decode(data), version)
 
 
-def _has_longer_array(first: object, second: object) -> bool:
-    if isinstance(first, list) and isinstance(second, list):
-        return len(first) > len(second) or any(map(_has_longer_array, first, second))
-    return False
+class _VersionedField(NamedTuple):
+    """A field that is an addition or may contain one. `position` is its index in the record's array."""
+
+    position: int
+    name: str
+    added: AddedField | None
+
+
+@cache
+def _versioned_fields(record: type[Record]) -> tuple[_VersionedField, ...]:
+    first_position = 0 if record.__struct_config__.tag is None else 1
+    return tuple(
+        _VersionedField(position, name, added_fields(record).get(name))
+        for position, (name, hint) in enumerate(_field_types(record).items(), first_position)
+        if _may_have_additions(hint)
+    )
+
+
+def _is_writable(value: object, untyped: Any, version: int) -> bool:
+    """Compare a value with its untyped decoding. This runs for each log entry, so it skips plain fields."""
+    if isinstance(value, Record):
+        return _is_record_writable(value, untyped, version)
+    if isinstance(value, (tuple, list)):
+        return all(map(_is_writable, value, untyped, repeat(version)))
+    return not isinstance(value, Enum) or required_version(value) <= version
+
+
+def _is_record_writable(record: Record, array: list[object], version: int) -> bool:
+    last_position = len(array) - 1
+    for position, name, added in _versioned_fields(type(record)):
+        if position > last_position:
+            break
+        part = getattr(record, name)
+        if added is not None:
+            is_omissible = position == last_position and part == added.default
+            if is_omissible or added.version > version:
+                return False
+        if not _is_writable(part, array[position], version):
+            return False
+    return version >= record.SINCE
 
 
 class _DecoderCache(dict[Any, Callable[[bytes], Any]]):

@@ -30,7 +30,7 @@ from lms_desktop.node.outbox.orphan_reader import may_have_orphans
 from lms_desktop.node.recovery.archive import archive_folders
 from lms_desktop.node.snapshots.producer import last_snapshot_point, stage_snapshot
 from lms_desktop.node.storage import database, migrations
-from lms_desktop.node.storage.log_storage import BULK_CACHE_KIB, LEDGER_FILE, LogStorage
+from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.protocol.consensus import Entry
@@ -193,8 +193,7 @@ async def _rebuild(
     if shutil.disk_usage(path.parent).free < _space_needed(path.parent):
         raise DiskFullError("no space for the write-ahead log")
     _log.info("replaying %d entries for version %s", applied, __version__)
-    (cache_size,) = db.execute("PRAGMA cache_size").fetchone()
-    db.execute(f"PRAGMA cache_size=-{BULK_CACHE_KIB}")
+    storage.set_bulk_cache(True)
     try:
         snapshot_index = last_snapshot_point(db, applied, snapshot_interval)
         with closing(Ledger(db, storage)) as ledger, ExitStack() as stack:
@@ -218,7 +217,7 @@ async def _rebuild(
         if isinstance(error, sqlite3.DatabaseError) and not database.is_corruption(error):
             raise
         raise migrations.update_failed_error(db, path, _DAMAGED_LOG) from error
-    db.execute(f"PRAGMA cache_size={cache_size}")
+    storage.set_bulk_cache(False)
     storage.shrink_wal()
 
 

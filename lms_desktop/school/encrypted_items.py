@@ -14,6 +14,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row
+from lms_desktop.school.quotas import add_declared_bytes
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -210,8 +211,10 @@ def validate_encrypted_item(
     """
     require_written_after_erasure(db, student, item.erasure_stamp)
     if item.group is None:
-        require(not is_provisional_key(db, course, item.staff.key), Outcome.PROVISIONAL_KEY)
-        row = db.execute("SELECT generation FROM school_courses WHERE course = ?", (course,)).fetchone()
+        sql = "SELECT generation, is_provisioned FROM school_courses WHERE course = ?"
+        row = db.execute(sql, (course,)).fetchone()
+        if row is not None and row[1]:
+            require(not is_provisional_key(db, course, item.staff.key), Outcome.PROVISIONAL_KEY)
     else:
         sql = 'SELECT generation FROM school_groups WHERE "group" = ? AND course = ?'
         row = db.execute(sql, (item.group, course)).fetchone()
@@ -260,6 +263,8 @@ def store_item(  # noqa: PLR0913
         commitment=content.commitment,
         ciphertext=content.ciphertext,
     )
+    if blob is not None:
+        add_declared_bytes(db, student, blob.size)
     if content.student is not None:
         release_item(db, item, student, content.student)
 
@@ -283,11 +288,12 @@ def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedK
     If the item is erased, a placeholder is stored instead, so the result is the same as if the erasure had
     come afterwards.
     """
-    db.execute(
-        "INSERT OR REPLACE INTO school_item_recipients "
-        "SELECT item, ?, ?, iif(staff_wrapped_key = x'00', x'00', ?) FROM school_items WHERE item = ?",
-        (recipient, wrapped_key.key, wrapped_key.ciphertext, item),
-    )
+    # A single INSERT ... SELECT is slower, because SQLite copies the changed pages to a statement journal.
+    row = db.execute("SELECT staff_wrapped_key FROM school_items WHERE item = ?", (item,)).fetchone()
+    if row is not None:
+        ciphertext = ERASED_CIPHERTEXT if row[0] == ERASED_CIPHERTEXT else wrapped_key.ciphertext
+        sql = "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?)"
+        db.execute(sql, (item, recipient, wrapped_key.key, ciphertext))
 
 
 def discard_item(db: Database, item: int) -> None:

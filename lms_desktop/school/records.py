@@ -51,6 +51,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quotas import add_declared_bytes, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     CommandContext,
@@ -551,15 +552,14 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
         slots = select_int(db, sql, (command.type, *command.address[:3]))
         require(slots < policy.max_slots, Outcome.TOO_MANY_RECORDS)
     if command.blob is not None and command.student is not None:
-        used = select_int(db, "SELECT total(size) FROM school_items WHERE student = ?", (command.student,))
-        require(used + command.blob.size <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
+        sql = "SELECT total(size) FROM school_items WHERE student = ?"
+        require_quota(db, command.student, command.blob.size, sql)
     if command.linked_bytes:  # A separate total, so that workspaces cannot block quiz answers or feedback.
         pruned = earlier[-1].item if len(earlier) >= policy.versions else 0
         sql = """
             SELECT total(d.linked_bytes) FROM school_items i CROSS JOIN school_records d ON d.item = i.item
             WHERE i.student = ? AND i.item <> ?"""
-        used = select_int(db, sql, (command.address.student, pruned))
-        require(used + command.linked_bytes <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
+        require_quota(db, command.address.student, command.linked_bytes, sql, pruned)
 
 
 def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item: int) -> None:
@@ -568,6 +568,7 @@ def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item:
     store_item(
         db, command, ctx, command.type, command.content, course=course, assignment=assignment, student=student
     )
+    add_declared_bytes(db, student, command.linked_bytes)
     for key in command.groups:
         set_recipient(db, item, key.group, key.wrapped_key)
     if command.disclosed_key is not None and command.embargo is not None:

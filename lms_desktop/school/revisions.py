@@ -54,6 +54,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     position INTEGER NOT NULL,
     conflicting INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS school_revisions_position ON school_revisions (position, manifest);
 CREATE INDEX IF NOT EXISTS school_revisions_item ON school_revisions (item);
 CREATE INDEX IF NOT EXISTS school_revisions_conflicting ON school_revisions (author) WHERE conflicting;
 """)

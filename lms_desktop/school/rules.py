@@ -110,8 +110,13 @@ class CommandContext(Struct, frozen=True, gc=False):
     @property
     def origin(self) -> dict[str, Value]:
         """The values of `ORIGIN_COLUMNS` for a row that this command creates."""
-        values = (self.author, self.client_session, self.seq, self.timestamp, self.index)
-        return dict(zip(("author", "client_session", "seq", "timestamp", "position"), values, strict=True))
+        return {
+            "author": self.author,
+            "client_session": self.client_session,
+            "seq": self.seq,
+            "timestamp": self.timestamp,
+            "position": self.index,
+        }
 
 
 class ApplyResult(Struct, frozen=True, gc=False):
@@ -283,6 +288,7 @@ CREATE TABLE IF NOT EXISTS school_audit (
 );
 CREATE INDEX IF NOT EXISTS school_audit_author ON school_audit (author);
 CREATE INDEX IF NOT EXISTS school_audit_person ON school_audit (person) WHERE person IS NOT NULL;
+CREATE INDEX IF NOT EXISTS school_audit_subject ON school_audit (subject_index) WHERE subject_index NOT NULL;
 CREATE INDEX IF NOT EXISTS school_audit_forks ON school_audit (position) WHERE code = 124; -- HEAD_MISMATCH
 """)
 
@@ -333,7 +339,8 @@ def require(condition: object, code: Outcome) -> None:
 def require_row(db: Database, code: Outcome, sql: str, values: Any = ()) -> Any:
     """Return a query's first row. Reject the command with `code` if there is none."""
     row = db.execute(sql, values).fetchone()
-    require(row is not None, code)
+    if row is None:
+        raise RuleViolationError(code)
     return row
 
 
@@ -439,7 +446,7 @@ def decode_command(db: Database, kind: type[Command], body: bytes) -> Command:
         command = decode(kind, body)
     except WireError as error:
         raise RuleViolationError(Outcome.INVALID) from error
-    if has_additions(kind):
+    if has_additions(kind) and not is_writable_at(command, body, 1):  # Most commands need no query.
         require(is_writable_at(command, body, active_rules_version(db)), Outcome.INVALID)
     return command
 

@@ -11,7 +11,7 @@ import sqlite3
 import typing
 from collections.abc import Iterator, Mapping
 from enum import Flag, auto
-from functools import cache
+from functools import cache, lru_cache
 from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar
 
 import msgspec
@@ -359,6 +359,7 @@ def _strip_defaults(value: object) -> object:
 _RECORD_ID_TAG = b"LMS/v1/reference\0"
 
 
+@lru_cache(maxsize=1)  # A rule asks for the same ID several times.
 def derive_record_id(author: int, client_session: bytes, seq: int) -> int:
     """Return the ID, from 1 to 2**63 - 1, of the record that a command creates.
 

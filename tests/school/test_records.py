@@ -16,6 +16,7 @@ from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
+from lms_desktop.school.quotas import add_declared_bytes
 from lms_desktop.school.records import (
     GroupItemKey,
     OwnRecordSave,
@@ -232,6 +233,7 @@ def test_attached_blobs_may_fill_the_quota_exactly(classroom: Classroom) -> None
         "UPDATE school_items SET size = ? WHERE item = ?",
         (limits.STUDENT_QUOTA_BYTES - 10, save(classroom, Mark)),
     )
+    add_declared_bytes(world.db, classroom.ann, limits.STUDENT_QUOTA_BYTES - 10)
     assert world.reject(staff, replace(mark, blob=AttachedBlob(seed("a"), 11))) is Outcome.QUOTA_EXCEEDED
     world.accept(staff, replace(mark, blob=AttachedBlob(seed("a"), 10)))
 

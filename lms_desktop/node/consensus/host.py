@@ -30,6 +30,7 @@ from random import Random
 from typing import get_args
 
 from lms_desktop.node.consensus.apply_queue import (
+    MAX_BATCH_SIZE,
     ApplyQueue,
     PendingProposals,
     ProposalCallback,
@@ -506,6 +507,8 @@ class RaftHost:
         commit = min(self.raft.commit_index, self.raft.log.stable_index)
         if applied >= commit or not self.health.can_apply:
             return
+        is_far_behind = commit - applied > MAX_BATCH_SIZE
+        self.storage.set_bulk_cache(is_far_behind)
         started_at = self._loop.time()
         try:
             entries = self._apply_queue.next_batch(applied, commit)
@@ -526,12 +529,16 @@ class RaftHost:
         self._apply_queue.record_batch_time(len(entries), self._loop.time() - started_at)
         self._pending.on_applied(entries, outcomes, self.leader)
         self._on_applied.notify(entries, outcomes)
-        if self._flush_at is None:
-            self._flush_at = self._loop.time() + self.timeouts.flush_delay_s
-        if self._flush_timer is None:
-            self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
+        timeouts = self.timeouts
+        self._schedule_flush(timeouts.catch_up_flush_delay_s if is_far_behind else timeouts.flush_delay_s)
         if self.ledger.applied < commit:
             self._schedule_next_apply()
+
+    def _schedule_flush(self, delay_s: float) -> None:
+        if self._flush_at is None:
+            self._flush_at = self._loop.time() + delay_s
+        if self._flush_timer is None:
+            self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
 
     def _schedule_next_apply(self) -> None:
         """Continue applying immediately, or after a delay if the ledger is waiting for missing content."""

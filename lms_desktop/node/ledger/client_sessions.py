@@ -8,6 +8,7 @@ gap consumes nothing.
 
 import sqlite3
 from bisect import bisect_left
+from collections import OrderedDict
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
@@ -36,6 +37,7 @@ SCHEMA: Final = (
         number INTEGER PRIMARY KEY, author INTEGER NOT NULL, client_session BLOB NOT NULL,
         UNIQUE (author, client_session)) STRICT""",
     "CREATE TABLE ledger_duplicates (idx INTEGER PRIMARY KEY, first INTEGER NOT NULL) STRICT",
+    "CREATE INDEX ledger_duplicates_first ON ledger_duplicates (first)",
 )
 """`ledger_outcomes` has each entry's timestamp, head, outcome code, effects hash and state digest and, for a
 command, its envelope hash and the ID that it consumed.
@@ -122,7 +124,7 @@ class ClientSessions:
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
-        self._cache: dict[tuple[int, bytes], _SessionState] = {}
+        self._cache: OrderedDict[tuple[int, bytes], _SessionState] = OrderedDict()
         self._pending_outcomes: list[
             tuple[int, int, int, bytes, bytes, bytes, int | None, int | None, bytes]
         ] = []
@@ -228,12 +230,11 @@ class ClientSessions:
         session = self._cache.get((author, session_id))
         if session is None:
             if len(self._cache) >= MAX_CACHED_SESSIONS:
-                del self._cache[next(iter(self._cache))]
+                self._cache.popitem(last=False)
             session = self._cache[author, session_id] = self._load(author, session_id)
         return session
 
     def _load(self, author: int, session_id: bytes) -> _SessionState:
-        self.flush()
         row = self._db.execute(
             "SELECT number FROM ledger_client_sessions WHERE author = ? AND client_session = ?",
             (author, session_id),
@@ -241,6 +242,7 @@ class ClientSessions:
         if row is None:
             return _SessionState(None, 0)
         (number,) = row
+        self.flush()
         next_seq = bisect_left(range(_MAX_SEQ), True, key=lambda seq: not self._is_consumed(number, seq))
         return _SessionState(number, next_seq)
 

@@ -29,6 +29,7 @@ def create(db: sqlite3.Connection) -> None:
 def drop(db: sqlite3.Connection) -> None:
     """Drop all derived tables, whichever program version created them."""
     for name in table_names(db):
+        db.execute(f"DELETE FROM {name}")  # DROP alone would copy the table to a journal in memory.
         db.execute(f"DROP TABLE {name}")
 
 

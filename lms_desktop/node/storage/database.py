@@ -195,6 +195,7 @@ def _prepare(path: Path, db: sqlite3.Connection) -> None:
     db.execute("PRAGMA synchronous=FULL")
     db.execute(f"PRAGMA wal_autocheckpoint={CHECKPOINT_PAGES}")
     db.execute("PRAGMA secure_delete=ON")
+    db.execute("PRAGMA temp_store=MEMORY")  # or each savepoint writes the pages that it changes to a file
     _ensure_schema(path, db)
     _check_integrity(db)
     read_hard_state(db)

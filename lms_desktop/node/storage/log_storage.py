@@ -44,6 +44,7 @@ from lms_desktop.protocol.consensus import (
 from lms_desktop.trust.envelope import payload_hash
 from lms_desktop.wire import InvalidDataError
 
+CACHE_KIB = 2_000  # SQLite's default
 BULK_CACHE_KIB = 64 << 10
 _log = logging.getLogger(__name__)
 
@@ -81,6 +82,7 @@ class LogStorage:
         self._deferred_state: HardState | None = None
         self._syncer: WalSyncer | None = None
         self._compacting_segment: int | None = None
+        self._has_bulk_cache = False
         self.wal_has_erased_data = False
         self._staged: dict[int, tuple[SegmentIndex, IndexedConfigurations, Sequence[int]]] = {}
         self._reload_bounds()
@@ -163,6 +165,12 @@ class LogStorage:
 
     # --- Writing ---
 
+    def set_bulk_cache(self, is_enabled: bool) -> None:
+        """Enlarge SQLite's page cache for applying many entries, or release that memory."""
+        if is_enabled != self._has_bulk_cache:
+            self._has_bulk_cache = is_enabled
+            self.db.execute(f"PRAGMA cache_size=-{BULK_CACHE_KIB if is_enabled else CACHE_KIB}")
+
     @contextmanager
     def bulk_transaction(self) -> Iterator[None]:
         """Fill a nearly empty database in one transaction, which any exception rolls back.
@@ -175,9 +183,10 @@ class LogStorage:
             NodeError: The database must be reopened.
         """
         self.commit()
+        self.set_bulk_cache(True)
         try:
             with suppress(sqlite3.OperationalError):  # Another process has the database open.
-                self._configure(f"cache_size=-{BULK_CACHE_KIB}", "temp_store=MEMORY", "journal_mode=TRUNCATE")
+                self._configure("journal_mode=TRUNCATE")
             yield
             self.commit()
         finally:

@@ -257,6 +257,7 @@ CREATE TABLE IF NOT EXISTS school_assignments (
     quiz_key_slot INTEGER,
     stable_id INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS school_assignments_position ON school_assignments (position);
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
 CREATE TABLE IF NOT EXISTS school_assignments_seen (
     assignment INTEGER NOT NULL,

@@ -49,6 +49,7 @@ CREATE TABLE IF NOT EXISTS school_images (
     manifest BLOB NOT NULL,
     size INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS school_images_position ON school_images (position);
 CREATE INDEX IF NOT EXISTS school_images_course ON school_images (course);
 CREATE INDEX IF NOT EXISTS school_images_manifest ON school_images (manifest);
 """)

@@ -100,6 +100,7 @@ CREATE TABLE IF NOT EXISTS school_overrides (
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
+CREATE INDEX IF NOT EXISTS school_overrides_position ON school_overrides (position);
 CREATE INDEX IF NOT EXISTS school_overrides_course ON school_overrides (course);
 """)
 

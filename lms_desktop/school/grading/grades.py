@@ -32,6 +32,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.quotas import add_declared_bytes, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
@@ -45,7 +46,6 @@ from lms_desktop.school.rules import (
     require_row,
     require_unused_id,
     rule,
-    select_int,
 )
 from lms_desktop.school.schema import (
     ERASED_HASH,
@@ -383,15 +383,10 @@ def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> 
 def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
     require_written_after_erasure(db, command.student, command.erasure_stamp)
-    require(
-        select_int(
-            db, "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?", (command.student,)
-        )
-        + command.size
-        <= limits.STUDENT_QUOTA_BYTES,
-        Outcome.QUOTA_EXCEEDED,
-    )
+    sql = "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?"
+    require_quota(db, command.student, command.size, sql)
     file = require_unused_id(db, "school_grade_files", "file", ctx)
+    add_declared_bytes(db, command.student, command.size)
     insert(
         db,
         "school_grade_files",

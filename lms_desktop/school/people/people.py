@@ -199,6 +199,7 @@ CREATE TABLE IF NOT EXISTS school_person_keys (
     timestamp INTEGER NOT NULL,
     PRIMARY KEY (person, key)
 ) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_person_keys_signing ON school_person_keys (signing);
 CREATE TABLE IF NOT EXISTS school_invitations (
     invitation INTEGER PRIMARY KEY,
     person INTEGER NOT NULL,

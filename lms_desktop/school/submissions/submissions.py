@@ -35,6 +35,7 @@ from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.people.people import InvitationAccept
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
+from lms_desktop.school.quotas import require_quota
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -293,7 +294,7 @@ def _check_submission(
 
 def _require_quota(db: Database, student: int, size: int) -> None:
     sql = f"SELECT coalesce(sum(size), 0) FROM school_submissions s WHERE student = ? AND {ADMITTED_SQL}"
-    require(select_int(db, sql, (student,)) + size <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
+    require_quota(db, student, size, sql)
 
 
 def _is_conflicting(

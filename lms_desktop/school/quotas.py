@@ -1,0 +1,35 @@
+"""Checks the quotas on a student's files without adding up years of work for each new file.
+
+Submissions, feedback files, attached blobs and linked blobs have separate quotas. `school_declared_bytes` has
+the total of all sizes that were ever stored for a student, and is never reduced. It is therefore an upper
+bound on each of them, and the exact usage is needed only if that bound would exceed the quota.
+"""
+
+from lms_desktop.school import limits
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.rules import register_tables, require, select_int
+from lms_desktop.school.schema import Database
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_declared_bytes (student INTEGER PRIMARY KEY, total INTEGER NOT NULL);
+""")
+
+
+def add_declared_bytes(db: Database, student: int, size: int) -> None:
+    """Count `size` bytes for a student. Every rule that stores a size under a quota must call this."""
+    if size:
+        sql = "INSERT INTO school_declared_bytes VALUES (?, ?) ON CONFLICT DO UPDATE SET total = total + ?"
+        db.execute(sql, (student, size, size))
+
+
+def require_quota(db: Database, student: int, size: int, usage_sql: str, *values: int) -> None:
+    """Reject the command unless `size` more bytes fit in one of a student's quotas.
+
+    Args:
+        usage_sql: Selects the bytes in use. Its parameters are `student`, followed by `values`.
+    """
+    allowed_usage = limits.STUDENT_QUOTA_BYTES - size
+    row = db.execute("SELECT total FROM school_declared_bytes WHERE student = ?", (student,)).fetchone()
+    upper_bound = 0 if row is None else row[0]
+    if upper_bound > allowed_usage:
+        require(select_int(db, usage_sql, (student, *values)) <= allowed_usage, Outcome.QUOTA_EXCEEDED)
