@@ -7,6 +7,7 @@ python.org with `--python`. The default from PyPI is for tests. All functions ra
 from __future__ import annotations
 
 import hashlib
+import io
 import json
 import os
 import shutil
@@ -220,10 +221,13 @@ def _unpack_embedded() -> None:
         wanted = folder / "wanted.txt"
         wanted.write_text(EMBEDDED, "ascii")
         pip("download", "--no-deps", "--no-binary=:all:", "--require-hashes", "-d", name, "-r", str(wanted))
+        # Read the one member that we need, because Debian 12's Python has no safe filter for `extractall`.
         with tarfile.open(next(folder.glob("*.tar.gz"))) as source:
-            source.extractall(folder, filter="data")
-        with zipfile.ZipFile(next(folder.rglob("data.zip"))) as data:
-            data.extractall(folder / "data")
+            member = next(path for path in source.getnames() if path.endswith("/data.zip"))
+            package = source.extractfile(member)
+            assert package is not None
+            with zipfile.ZipFile(io.BytesIO(package.read())) as data:
+                data.extractall(folder / "data")
         shutil.copytree(next((folder / "data").iterdir()), PYTHON)
 
 
