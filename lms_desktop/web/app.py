@@ -20,6 +20,7 @@ from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import Changed, ItemChanged
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.web.elements import Element
+from lms_desktop.web.file_cache import FileCache, FileListing, WorkStorage
 from lms_desktop.web.photos import PhotoEditor
 from lms_desktop.web.screen_cache import ScreenCache
 from lms_desktop.web.selections import SelectionStore
@@ -77,8 +78,12 @@ class App:
         photos: PhotoEditor,
     ) -> None:
         self.status = DeviceStatus("connecting")
-        self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
         self.screens = ScreenCache(storage)
+        self.files = FileCache(storage, self._has_access)
+        self.prefetched_files: dict[str, FileListing] = {}
+        """What this tab has tried to download, by item, so that a full device does not do so repeatedly."""
+        storage = WorkStorage(storage, self.files)
+        self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
         self.is_course_rtl = False  # for the open screen, whose parts load separately
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
@@ -148,13 +153,13 @@ class App:
             raise error
 
     async def forget(self) -> None:
-        """Delete the secret, the stored screens, autosaves and unsent work. If online, revoke the device."""
+        """Delete the secret, stored screens and files, and all unsent work. If online, revoke the device."""
         async with self._lock:
             device = await self._read_device()
             self.uploads.stop_sending()
             owned = await self._storage.names(device.owner) if device.owner else []
             await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
-            await self.screens.clear()
+            await self._clear_copies()
             if self._session is not None and self._problem is None:
                 with contextlib.suppress(ClientError):  # the gateway hangs up once this commits
                     await revoke_device(self._session, DeviceKey(device.secret).public)
@@ -167,6 +172,11 @@ class App:
             await self.screens.save(address, copy, self._expires_ms - now_ms())
             if not await self._has_access():
                 await self.screens.delete(address)
+
+    async def _clear_copies(self) -> None:
+        self.prefetched_files.clear()
+        await self.files.clear()
+        await self.screens.clear()
 
     async def _has_access(self) -> bool:
         try:
@@ -225,7 +235,7 @@ class App:
                 await (self._pair() if self._pairing_link else self._connect())
             except ClientError as error:
                 if _ends_access(error):
-                    await self.screens.clear()
+                    await self._clear_copies()
                 self._set_problem(error)
             except Exception:
                 log.exception("connecting failed")
@@ -245,7 +255,7 @@ class App:
         except ClientError as error:
             if not _is_unpaired(error):
                 raise
-            await self.screens.clear()  # even if the link then fails
+            await self._clear_copies()  # even if the link then fails
         else:
             self._pairing_link = ""
             self._pairing_error = InvalidInputError(
@@ -309,7 +319,7 @@ class App:
                 self._wake.set()
             case ConnectionChanged(connected=False) if self._link is not None and not self._pairing_link:
                 if _ends_access(self._link.problem):
-                    self._clearing = asyncio.create_task(self.screens.clear())
+                    self._clearing = asyncio.create_task(self._clear_copies())
                 self._set_problem(self._link.problem)
             case ItemChanged():
                 self.uploads.wake()

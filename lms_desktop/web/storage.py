@@ -2,6 +2,7 @@
 
     device                       `app.PairedDevice`
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
+    course-file/ITEM/NAME/..     an image, an attachment or a `file_cache.FileListing`, for those screens
     OWNER/draft/NAME             typed text, in UTF-8
     OWNER/sending/NAME           the latest attempt to send it (`sending`)
     OWNER/selection/ASSIGNMENT   `selections.StoredSelection`

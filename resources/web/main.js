@@ -22,6 +22,9 @@ const part = (name, args, ...refresh) => h("div", { class: "part", part: { name,
 const describe = ({ code, message, location, hint }) =>
   code === "runtime" ? messages.crashed : [message, location && `(${location})`, hint].filter(Boolean).join(" ");
 
+/** Browsers that do not report their kind of connection may be using mobile data. */
+const isUnmetered = () => ["wifi", "ethernet"].includes(navigator.connection?.type) && !navigator.connection.saveData;
+
 /** Return a signal that aborts when the node has left the page. */
 function lifetime(node) {
   if (!lifetimes.has(node)) lifetimes.set(node, new AbortController());
@@ -127,8 +130,9 @@ async function load(node) {
   try {
     const content = await call(name, args, { signal, onProgress: progressOf(node) }).finally(() => copyShown);
     await replaceContent(node, content);
-    Object.assign(state, { updated: Date.now(), isCopy: false, hasFailed: false });
-    if (name === "shell.show") call("shell.prefetch").catch(console.info);
+    const updated = status.state === "offline" ? null : Date.now(); // a stored file's age is not known
+    Object.assign(state, { updated, isCopy: false, hasFailed: false });
+    if (name === "shell.show") call("shell.prefetch", { is_unmetered: isUnmetered() }).catch(console.info);
   } catch (error) {
     if (signal.aborted) return;
     await handleFailure(node, error, isFirst);
@@ -307,7 +311,7 @@ document.querySelector("#splash p").textContent = messages.loading;
 history.scrollRestoration = "manual";
 history.replaceState({ isFirst: true }, "");
 addEventListener("hashchange", showScreen);
-for (const event of ["changed", "uploads", "tutor", "question"]) subscribe(event, () => refresh(event));
+for (const event of ["changed", "uploads", "files", "tutor", "question"]) subscribe(event, () => refresh(event));
 subscribe("status", (current) => {
   status = current;
   showScreen();

@@ -3,6 +3,7 @@
 import * as storage from "./storage.js";
 
 const PREFIX = "screen/";
+const FILES_PREFIX = "course-file/"; // of lms_desktop/web/file_cache.py, whose files expire with the screens
 const UNITS = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]];
 
 /** Return the copy of the screen at `address` as { saved, content }, or null. An expired pairing deletes them all. */
@@ -12,7 +13,8 @@ export async function readCopy(address) {
     if (!raw) return null;
     const copy = JSON.parse(new TextDecoder().decode(raw));
     if (Date.now() < copy.expires) return copy;
-    await storage.write((await storage.names(PREFIX)).map((key) => [key]));
+    const keys = await Promise.all([PREFIX, FILES_PREFIX].map(storage.names));
+    await storage.write(keys.flat().map((key) => [key]));
   } catch (error) {
     console.warn("The stored screen cannot be read.", error);
   }

@@ -1,8 +1,13 @@
 """Gives a student coursework and private data for the web page to show."""
 
+import io
 from pathlib import Path
 
+from PIL import Image
+
 from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.courses.drafts import publish, validate_files
+from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.messages.sending import message_students
@@ -83,3 +88,20 @@ async def add_essay(classroom: Classroom, due: int = NO_DUE_DATE) -> int:
         "Essay", "Describe a reef.", None, due, staff.zone, 100, submission_type=SubmissionType.TEXT
     )
     return (await course.add_assignment(staff, course=classroom.course, content=essay)).record_id
+
+
+async def add_image(classroom: Classroom) -> str:
+    """Store a PNG image that is 300 pixels wide, and return its Markdown."""
+    image = io.BytesIO()
+    Image.new("RGB", (300, 120), "teal").save(image, "PNG")
+    return f"![A reef]({await store_image(classroom.instructor, classroom.course, image.getvalue())})"
+
+
+async def add_worksheet(classroom: Classroom, folder: Path) -> int:
+    """Publish an assignment with an image, a text file and a PDF."""
+    staff = classroom.instructor
+    tasks = folder / "tasks.txt"
+    tasks.write_text("Label the polyp.")
+    content = Assignment("Worksheet", await add_image(classroom), None, NO_DUE_DATE, staff.zone, 100)
+    files = await validate_files([tasks, pdfs.sample(folder)])
+    return (await publish(staff, course=classroom.course, content=content, files=files)).record_id

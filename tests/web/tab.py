@@ -38,7 +38,7 @@ class Tab:
     async def refresh(self, event: str = "") -> str:
         for element in self.root.walk():
             if (part := element.attrs.get("part")) and (
-                not element.attrs.get("loaded") or event in part["refresh"]
+                not element.attrs.get("loaded") or event in part.get("refresh", ())
             ):
                 element.children = list(filter(None, [await self.run(part)]))
                 element.attrs["loaded"] = True

@@ -14,7 +14,7 @@ from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap, wait_until_cached
 from tests.web.photos import plain_photo
-from tests.web.sample_content import SECRETS, add_essay, plant_secrets
+from tests.web.sample_content import SECRETS, add_essay, add_worksheet, plant_secrets
 
 
 async def find_stored(page: Page, *texts: str) -> list[str]:
@@ -146,6 +146,7 @@ def test_expired_copies_are_deleted_without_python_or_a_connection(
         const copy = (expires) => new TextEncoder().encode(JSON.stringify({ saved: 0, expires }));
         const valid = copy(Date.now() + 86_400_000);
         await storage.write([["screen/new", valid], ["screen/old", copy(Date.now())], ["1/draft/1", valid]]);
+        await storage.write([["course-file/2/1/0/listing/1/1", valid]]);
         return [Boolean(await readCopy("new")), Boolean(await readCopy("old")), await storage.names("")];
     }"""
 
@@ -156,5 +157,43 @@ def test_expired_copies_are_deleted_without_python_or_a_connection(
             await page.route("**/blank", lambda route: route.fulfill(body="", content_type="text/html"))
             await page.goto(f"{gateway.url}/blank")
             assert await page.evaluate(script) == [True, False, ["1/draft/1"]]
+
+    asyncio.run(scenario())
+
+
+def test_a_worksheet_from_wifi_is_read_offline_until_signing_out(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        await add_worksheet(classroom, tmp_path)
+        await enable_gateway(classroom.admin, gateway.url)
+        pairing = await offer_pairing(classroom.students[0], label="Phone")
+        async with open_phone(tmp_path / "profile") as phone:
+            page = await phone.new_page()
+            await page.add_init_script(
+                "Object.defineProperty(navigator.connection, 'type', { value: 'wifi' })"
+            )
+            await page.goto(pairing.url)
+            await see(page, "Worksheet")
+            await eventually(lambda: find_stored(page, "IHDR"), "the PNG image, which comes last")
+            await wait_until_cached(page)
+            gateway.kill()
+            await page.reload()
+
+            await tap(page, "Worksheet")
+            await see(page, "Available offline")
+            await expect(page.get_by_alt_text("A reef")).to_have_js_property("naturalWidth", 300)
+            await page.screenshot(path=tmp_path / "worksheet.png")
+            await tap(page, ".pdf")
+            await expect(page.locator(".sheet canvas").first).to_be_visible()
+            async with page.expect_download():
+                await tap(page, "Download")
+            await page.screenshot(path=tmp_path / "attachment.png")
+
+            await tap(page, "Account")
+            await page.get_by_text("Sign out").click()
+            await tap(page, "Remove this device")
+            await see(page, "Pair this device")
+            assert await find_stored(page, "IHDR", "%PDF", "tasks.txt") == []
 
     asyncio.run(scenario())

@@ -79,6 +79,7 @@ def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: 
                 stored = b"".join(phone.storage.values()).decode(errors="replace")
                 assert [secret for secret in SECRETS if secret in stored] == [], route
         assert [secret for secret in SECRETS if secret not in shown] == []
+        assert "%PDF" not in stored, "the submission was previewed"
         kept = copies(phone.storage)
         assert {route.partition("/")[0] for route in kept} == {
             "",
@@ -147,6 +148,8 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
         await eventually(lambda: app.status.state in ("refused", "unpaired") and not copies(phone.storage))
         await app.store_screen("#/", h("p", "It was loading meanwhile."))
         assert not copies(phone.storage)
+        await app.files.save("2/1/0", "late", b"It was loading meanwhile.")
+        assert not await app.files.names("2/1/0")
         assert [each.title for each in (await app.selections.load_all()).values()] == ["Essay"]
         assert await app.load_autosave("answer/1") == "Draft"
 
@@ -155,6 +158,7 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
             await shell.prefetch(app)
             await app.selections.add(classroom.assignment, "Essay", "", ESSAY)
             await app.save_autosave("answer/1", "Draft")
+            await app.files.save("2/1/0", "early", b"A worksheet")
         assert "" in copies(phone.storage)
         if not is_open:
             await end_access(phone)

@@ -322,8 +322,8 @@ class StoredFiles:
         self.files = tuple(files)
         self.empty_folders = tuple(empty_folders)
         self._offsets = dict(zip(files, accumulate((file.size for file in files), initial=0), strict=False))
-        self._previews = previews or {}
-        self._offsets.update(self._previews.values())
+        self.previews = previews or {}
+        self._offsets.update(self.previews.values())
         self._link = link
         self._manifest = manifest
         self._key = key
@@ -336,7 +336,7 @@ class StoredFiles:
 
     async def read_preview(self, file: FileEntry) -> bytes | None:
         """Return the PDF that was made of an office document at upload, if there is one."""
-        return await self.read(self._previews[file][0]) if file in self._previews else None
+        return await self.read(self.previews[file][0]) if file in self.previews else None
 
     async def stream(self, file: FileEntry) -> AsyncIterator[bytes]:
         """Yield the contents of a file in blocks. Its hash is verified only after the last block."""

@@ -1,8 +1,9 @@
 """Pair the recordings in a set of files with their subtitles."""
 
 from collections.abc import Sequence
+from typing import Protocol
 
-from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
 
@@ -19,7 +20,16 @@ def recording_of(files: Sequence[FileEntry], name: str) -> FileEntry | None:
     return max(matches, key=lambda file: len(file.name), default=None)
 
 
-async def read_subtitles(stored: StoredFiles, recording: str) -> dict[str, bytes]:
+class ReadableFiles(Protocol):
+    """A set of files, such as `StoredFiles`."""
+
+    @property
+    def files(self) -> Sequence[FileEntry]: ...
+
+    async def read(self, file: FileEntry) -> bytes: ...
+
+
+async def read_subtitles(stored: ReadableFiles, recording: str) -> dict[str, bytes]:
     """Return the content of a recording's subtitle files by name. An oversized one is returned empty."""
     files = [
         file

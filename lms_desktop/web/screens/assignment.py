@@ -51,6 +51,7 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screen_cache import storable_badges
+from lms_desktop.web.screens import offline
 from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
@@ -68,6 +69,8 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
         _load_rubric(session, assignment),
         list_rejected_submissions(session),
     )
+    files = FilesAddress(Origin.ATTACHMENTS, details.row.assignment)
+    await offline.record_listing(app, files, details.row.content)
     if details.row.content.kind.has_posts:
         return _topic_screen(details, rubric, session.zone, is_grade_first=is_grade_first)
     grade = details.grade
@@ -154,6 +157,7 @@ def _instructions(details: api.AssignmentDetails) -> Element:
         _("Instructions"),
         render_content(content.text or fallback, course, str(files)),
         content.files is not None and list_files(files, content.files.files),
+        offline.status_part(files, content),
         h("div.actions", link_button(_("Ask the tutor"), link("tutor", course, assignment), "tutor")),
         id="instructions",
     )

@@ -35,7 +35,7 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.rich_text import external_link, render_content
 from lms_desktop.web.screen_cache import storable_badges
-from lms_desktop.web.screens import assignment
+from lms_desktop.web.screens import assignment, offline
 from lms_desktop.web.screens.due import list_received
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_or_preview
 from lms_desktop.web.screens.report_cards import list_cards
@@ -132,6 +132,7 @@ async def show_material(app: App, material: int) -> Element:
     plan = await load_plan(session, item.course)
     stored = get_stored_files(session, content)
     files = FilesAddress(Origin.MATERIAL, material)
+    await offline.record_listing(app, files, content)
     label = _("Link to {host}").format(host=link_host(content.link))
     before, after = plan.neighbours(material)
     steps = (
@@ -143,6 +144,7 @@ async def show_material(app: App, material: int) -> Element:
         content.text and storable(card("", render_content(content.text, item.course, str(files)))),
         content.link and storable(external_link("a.button.primary", content.link, icon("open"), label)),
         content.files is not None and storable(h("div.stack", list_or_preview(files, stored.files))),
+        storable(offline.status_part(files, content)),
         storable(rows("", filter(None, steps))),
         h("div", part("courses.mark_read", material=material), hidden=True),
         subtitle=plan.course.content.title,

@@ -5,7 +5,8 @@ files are shown as source code, because they could run scripts in the page's ori
 """
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
 from enum import IntEnum
 from html import escape
 from pathlib import PurePosixPath
@@ -16,11 +17,12 @@ from lms_desktop.assessment.annotations import Annotation, AnnotationKind, numbe
 from lms_desktop.client.courses.course import get_material, open_assignment
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.versions import MarkdownPageFiles, get_stored_files
-from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.errors import ClientError, InvalidFileError, NodeUnreachableError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.recordings import read_subtitles, recording_of
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.home_access.gateway_client import is_outage
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.labels import describe_annotation
 from lms_desktop.client.submissions.student_assignment import (
@@ -53,10 +55,12 @@ from lms_desktop.web.elements import (
     rows,
     screen,
 )
+from lms_desktop.web.file_cache import attachment_name, image_name
 from lms_desktop.web.progress import updating
 
 MAX_FILE_BYTES: Final = 200_000_000  # a file is held in memory
 MAX_AUTOMATIC_BYTES: Final = 15_000_000  # a larger one is not downloaded until it is chosen
+MAX_OFFLINE_BYTES: Final = 25_000_000  # a larger one would evict many worksheets from the device
 MAX_LINES: Final = 3_000
 IMAGE_TYPE: Final = "image/png"
 """The media type that is declared for every image.
@@ -96,6 +100,11 @@ class FilesAddress(NamedTuple):
     def parse(cls, text: str) -> Self:
         return cls(*map(int, text.split("/")))
 
+    @property
+    def is_storable(self) -> bool:
+        """Whether the device may keep these files. Submissions and returned files are private."""
+        return self.origin in (Origin.MATERIAL, Origin.ATTACHMENTS)
+
     async def open(self, session: Session) -> tuple[StoredFiles, Marks]:
         """Return the files and their released annotations, numbered as in the app."""
         if self.origin == Origin.MATERIAL:
@@ -113,6 +122,93 @@ class FilesAddress(NamedTuple):
                 numbered = number_annotations(mark for mark in marks if mark.submission == self.version)
                 return await open_own_submission(session, version=version), numbered
         raise not_found_error()
+
+
+@dataclass(frozen=True, slots=True)
+class FileReader:
+    """Reads a set of files from the device if they are there, and otherwise from the school.
+
+    Attributes:
+        previews: See `FileSet.locate_previews`.
+        remote: None if the school cannot be reached.
+    """
+
+    app: App
+    address: FilesAddress
+    files: tuple[FileEntry, ...]
+    previews: Mapping[FileEntry, tuple[FileEntry, int]]
+    remote: StoredFiles | None = None
+    marks: Marks = ()
+
+    @classmethod
+    async def open(cls, app: App, address: FilesAddress) -> Self:
+        """Ask the school which files there are. Only during an outage does the device's listing apply."""
+        try:
+            remote, marks = await address.open(await app.session())
+        except ClientError as error:
+            listing = await app.files.load_listing(str(address))
+            if not is_outage(error) or listing.attachments is None:
+                raise
+            return cls(app, address, listing.attachments.files, listing.attachments.locate_previews())
+        return cls(app, address, remote.files, remote.previews, remote, marks)
+
+    def entry(self, index: int) -> FileEntry:
+        if index >= len(self.files):
+            raise not_found_error()
+        return self.files[index]
+
+    async def read(self, file: FileEntry, progress: Progress = lambda _progress: None) -> bytes:
+        """Return a file. Raises `NodeUnreachableError` offline, unless it is on the device."""
+
+        async def download() -> bytes:
+            if self.remote is None:
+                raise _not_stored_error()
+            return await _download(await self.app.session(), self.remote, file, progress)
+
+        return await _read_through(self.app, self.address, attachment_name(file), download)
+
+    async def read_preview(self, file: FileEntry) -> bytes | None:
+        """Like `read`, but return the PDF of an office document, or None if the file has none."""
+        if file not in self.previews:
+            return None
+        pdf, _offset = self.previews[file]
+        return await self.read(pdf)
+
+
+async def load_image(app: App, url: str, files: str) -> bytes:
+    """Return the image at a match of `IMAGE_URL`.
+
+    Args:
+        files: The `FilesAddress` of the text's attachments. It is "" for a text that has none, such as an
+            announcement or feedback, whose images are never stored.
+    """
+
+    async def download() -> bytes:
+        return await read_image(await app.session(), url)
+
+    if not files:
+        return await download()
+    return await _read_through(app, FilesAddress.parse(files), image_name(url), download)
+
+
+async def _read_through(
+    app: App, address: FilesAddress, name: str, download: Callable[[], Awaitable[bytes]]
+) -> bytes:
+    if not address.is_storable:
+        return await download()
+    data = await app.files.load(str(address), name)
+    if data is None:
+        data = await download()
+        if len(data) <= MAX_OFFLINE_BYTES:
+            await app.files.save(str(address), name, data)
+            app.emit("files")
+    return data
+
+
+def _not_stored_error() -> NodeUnreachableError:
+    return NodeUnreachableError(
+        _("This file is not on this device."), hint=_("Open it when you have a connection.")
+    )
 
 
 def file_icon(name: str) -> str:
@@ -144,11 +240,13 @@ def list_or_preview(files: FilesAddress, entries: Sequence[FileEntry], marks: Ma
 async def show(app: App, origin: int, record: int, version: int, index: int, position: int = 0) -> Element:
     """Show a file. `position` is a 1-based page, or milliseconds into the recording of a subtitle file."""
     files = FilesAddress(origin, record, version)
-    stored, marks = await files.open(await app.session())
-    file = _entry(stored, index)
-    file = recording_of(stored.files, file.name) or file
+    reader = await FileReader.open(app, files)
+    file = reader.entry(index)
+    file = recording_of(reader.files, file.name) or file
     back = link("material" if origin == Origin.MATERIAL else "assignment", record)
-    return screen(file.name, _viewer(files, stored.files.index(file), file, marks, position), back=back)
+    return screen(
+        file.name, _viewer(files, reader.files.index(file), file, reader.marks, position), back=back
+    )
 
 
 def _viewer(files: FilesAddress, index: int, file: FileEntry, marks: Marks, position: int = 0) -> Content:
@@ -166,13 +264,7 @@ def _viewer(files: FilesAddress, index: int, file: FileEntry, marks: Marks, posi
     )
 
 
-def _entry(stored: StoredFiles, index: int) -> FileEntry:
-    if index >= len(stored.files):
-        raise not_found_error()
-    return stored.files[index]
-
-
-async def _read(session: Session, stored: StoredFiles, file: FileEntry, progress: Progress) -> bytes:
+async def _download(session: Session, stored: StoredFiles, file: FileEntry, progress: Progress) -> bytes:
     if file.size > MAX_FILE_BYTES:
         raise InvalidFileError(
             _("This file is too large for the browser."), hint=_("Open it on a school computer.")
@@ -193,46 +285,43 @@ async def _read(session: Session, stored: StoredFiles, file: FileEntry, progress
 
 
 async def save(app: App, *, files: str, index: str, progress: Progress) -> Effect:
-    session = await app.session()
-    stored, _marks = await FilesAddress.parse(files).open(session)
-    file = _entry(stored, int(index))
-    return Effect(download=(PurePosixPath(file.name).name, await _read(session, stored, file, progress)))
+    reader = await FileReader.open(app, FilesAddress.parse(files))
+    file = reader.entry(int(index))
+    return Effect(download=(PurePosixPath(file.name).name, await reader.read(file, progress)))
 
 
 async def image(app: App, *, url: str, files: str, description: str, width: str) -> Element:
     """Load an image of a text, from the image store or from the text's attachments."""
-    session = await app.session()
     if IMAGE_URL.fullmatch(url):
-        data = await read_image(session, url)
+        data = await load_image(app, url, files)
     else:
-        stored, _marks = await FilesAddress.parse(files).open(session)
-        file = next((file for file in stored.files if file.name == unquote(url).removeprefix("./")), None)
+        reader = await FileReader.open(app, FilesAddress.parse(files))
+        file = next((file for file in reader.files if file.name == unquote(url).removeprefix("./")), None)
         if file is None or file.size > MAX_AUTOMATIC_BYTES:
             return h("span.omitted", description or _("Image"))
-        data = await stored.read(file)
+        data = await reader.read(file)
     return h("img", file={"data": data, "type": IMAGE_TYPE}, alt=description, width=width or None)
 
 
 async def preview(app: App, *, files: str, index: str, position: str, progress: Progress) -> Element | None:
-    session = await app.session()
-    stored, marks = await FilesAddress.parse(files).open(session)
-    file = _entry(stored, int(index))
+    reader = await FileReader.open(app, FilesAddress.parse(files))
+    file = reader.entry(int(index))
     kind = file_type(file.name)
-    marks = [pair for pair in marks if pair[1].path == (file.name,)]
+    marks = [pair for pair in reader.marks if pair[1].path == (file.name,)]
     unavailable = _("This file cannot be shown here. Download it to open it in another app.")
     if marks:  # They are not in the download.
         unavailable = _("This file cannot be shown here. Open it at school to see the annotations on it.")
     if kind in (FileType.OFFICE, FileType.OTHER, FileType.NOTEBOOK):
         kind = FileType.PDF
-        data = await stored.read_preview(file)
+        data = await reader.read_preview(file)
     else:
-        data = await _read(session, stored, file, progress)
+        data = await reader.read(file, progress)
     if data is None:
         return banner(unavailable)
     source = {"data": data, "position": int(position), "failure": unavailable}
     if kind is FileType.MEDIA:
         tag = "audio" if file_extension(file.name) in _AUDIO else "video"
-        source |= {"type": f"{tag}/mp4", "tracks": await _load_tracks(stored, file)}
+        source |= {"type": f"{tag}/mp4", "tracks": await _load_tracks(reader, file)}
         return h(tag, file=source, controls=True, playsinline=True, aria_label=file.name)
     if kind in (FileType.PDF, FileType.IMAGE):
         source |= {
@@ -243,17 +332,17 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
         return h("div.pages", file=source)
     if (text := decode_text(data)) is None:
         return banner(unavailable)
-    if isinstance(stored, MarkdownPageFiles):
+    if isinstance(reader.remote, MarkdownPageFiles):
         return card("", rich_text.render_content(text))
     if kind is FileType.MARKDOWN and not marks:
         return card("", rich_text.render_document(text, files))
     return _lines(text, marks)
 
 
-async def _load_tracks(stored: StoredFiles, recording: FileEntry) -> dict[str, list[tuple[int, int, str]]]:
+async def _load_tracks(reader: FileReader, recording: FileEntry) -> dict[str, list[tuple[int, int, str]]]:
     return {
         name: [(start, end, escape(text)) for start, end, text in parse_cues(decode_text(data) or "")]
-        for name, data in (await read_subtitles(stored, recording.name)).items()
+        for name, data in (await read_subtitles(reader, recording.name)).items()
     }
 
 

@@ -39,6 +39,7 @@ from lms_desktop.web.screens import (
     files,
     grades,
     messages,
+    offline,
     regrades,
     report_cards,
     scripts,
@@ -89,6 +90,7 @@ async def _build_and_store(app: App, route: str) -> Element:
         content = await _build(app, route)
     except InvalidInputError:
         await app.screens.delete(link(route))
+        await offline.discard(app, route)
         raise
     copy = take_copy(content)
     if copy is not None and route.partition("/")[0] in STORED_ROUTES:
@@ -97,8 +99,12 @@ async def _build_and_store(app: App, route: str) -> Element:
     return content
 
 
-async def prefetch(app: App) -> None:
-    """Store the To do screen and its first assignments for use offline, without marking them as seen."""
+async def prefetch(app: App, *, is_unmetered: bool = False) -> None:
+    """Store the To do screen and its first assignments for use offline, without marking them as seen.
+
+    Args:
+        is_unmetered: The device is known to be on Wi-Fi or Ethernet, so their small files are stored too.
+    """
     if app.prefetch_lock.locked():
         return
     async with app.prefetch_lock:
@@ -107,8 +113,12 @@ async def prefetch(app: App) -> None:
             await app.store_screen("navigation", await navigation(app))
             to_do = await _recent_copy(app, "", TO_DO_MAX_AGE_S)
             addresses = [each.attrs["href"] for each in to_do.walk() if each.tag == "a"] if to_do else []
-            for address in addresses[:MAX_PREFETCHED]:
-                await _recent_copy(app, address.removeprefix(link("")), ASSIGNMENT_MAX_AGE_S)
+            routes = [address.removeprefix(link("")) for address in addresses[:MAX_PREFETCHED]]
+            for route in routes:
+                await _recent_copy(app, route, ASSIGNMENT_MAX_AGE_S)
+            for route in routes:
+                if is_unmetered and not any(upload.sending for upload in await app.uploads.list()):
+                    await offline.prefetch(app, route)
 
 
 async def _recent_copy(app: App, route: str, max_age_s: float) -> Element | None:
