@@ -50,7 +50,7 @@ OTHER_TABLES = {
         settings access retention terms cohorts cohort_courses tutor_groups machines former_guests
         tokens kit_events epochs checkpoints clock_corrections gateway_periods
         years holidays course_years cohort_years closed_terms card_styles
-        class_moves staffing copy_stages roster_checks""",
+        class_moves staffing copy_stages roster_checks freed_files""",
 }
 
 

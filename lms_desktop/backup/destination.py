@@ -25,7 +25,7 @@ from lms_desktop.backup.format import BackupIndex, BackupPart
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
 
-_DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
+DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
 
 
 class Destination(Protocol):
@@ -106,13 +106,11 @@ class _Folder:
 
     def write_part(self, ciphertext: bytes) -> None:
         self._refresh_lock()
-        path = folders.part_path(self._school_dir, layout.part_hash(ciphertext))
-        path.parent.mkdir(exist_ok=True)
-        _write_file(path, ciphertext)
+        write_part_file(self._school_dir, ciphertext)
 
     def commit(self, raw_index: bytes) -> Path:
         index = layout.decode_index(raw_index)
-        self._sync_directories()
+        sync_directories(self._school_dir)
         self._refresh_lock()
         path = self._find_identical(index) if self._reuse_unchanged else None
         if path is None:
@@ -123,11 +121,6 @@ class _Folder:
         if self._keep is not None:
             self._prune(path, self._keep)
         return path
-
-    def _sync_directories(self) -> None:
-        parts = self._school_dir / "parts"
-        for directory in (*parts.glob("??"), parts, self._school_dir, self._school_dir.parent):
-            filesystem.fsync_directory(directory)
 
     def _find_identical(self, index: BackupIndex) -> Path | None:
         """Return the most up-to-date backup if it differs from this one only in its ID and time."""
@@ -160,6 +153,20 @@ class _Folder:
             filesystem.fsync_directory(directory)
 
 
+def write_part_file(school_dir: Path, data: bytes) -> None:
+    """Store a part atomically under its hash. Its name is durable after `sync_directories`."""
+    path = folders.part_path(school_dir, layout.part_hash(data))
+    path.parent.mkdir(exist_ok=True)
+    _write_file(path, data)
+
+
+def sync_directories(school_dir: Path) -> None:
+    """Make the names of a folder's parts durable."""
+    parts = school_dir / "parts"
+    for directory in (*parts.glob("??"), parts, school_dir, school_dir.parent):
+        filesystem.fsync_directory(directory)
+
+
 def read_back_error() -> CorruptBackupError:
     """Return the error for a drive that does not return what was written to it."""
     return CorruptBackupError(
@@ -175,7 +182,7 @@ def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
         with temporary.open("xb") as file:
             file.write(data)
             filesystem.fsync(file)
-            _drop_page_cache(file.fileno())
+            drop_page_cache(file.fileno())
         if read_back and filesystem.read(temporary) != data:
             raise read_back_error()
         filesystem.replace(temporary, path)
@@ -185,7 +192,7 @@ def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
         raise
 
 
-def _drop_page_cache(descriptor: int) -> None:
+def drop_page_cache(descriptor: int) -> None:
     """Make the next read come from the disk."""
     if hasattr(os, "posix_fadvise"):
         with contextlib.suppress(OSError):
@@ -194,7 +201,7 @@ def _drop_page_cache(descriptor: int) -> None:
 
 def to_backup_error(school_dir: Path, error: OSError) -> BackupError:
     """Convert an `OSError` from writing to a backup folder to an error with advice for the user."""
-    if error.errno in _DISK_FULL_ERRNOS:
+    if error.errno in DISK_FULL_ERRNOS:
         return BackupFolderFullError(
             translatable("The backup folder is full"),
             location=str(school_dir),

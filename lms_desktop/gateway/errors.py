@@ -5,6 +5,7 @@ import logging
 from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.errors import translatable
 from lms_desktop.protocol.gateway import Refusal
+from lms_desktop.protocol.local import YEAR_ARCHIVED
 from lms_desktop.protocol.rpc import encode_error_reply
 from lms_desktop.wire import InvalidDataError
 
@@ -27,6 +28,7 @@ _EXPLAINED_CODES = {
     "pairing_expired",
     "no_quorum",
     "rejected",
+    YEAR_ARCHIVED,
 }
 """The node's error codes whose messages are passed on to devices. Others may name computers or folders."""
 

@@ -13,10 +13,11 @@ from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.freed_files import FileInYearArchiveError, FreedFileSweeper
 from lms_desktop.node.home_access.device_use import DeviceUseService
 from lms_desktop.node.home_access.pairing import PairingService
 from lms_desktop.node.latest_values.service import LatestValueService
@@ -42,8 +43,9 @@ from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree, archive_year_name
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.manifest import Manifest
+from lms_desktop.trust.manifest import Manifest, manifest_hash
 
 _BLOB_CHANGES = (
     Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.DRAFTS | Changes.MACHINES
@@ -104,6 +106,7 @@ class AppService:
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
+        self._sweeper = FreedFileSweeper(db, store, policy, self._undelivered, self._rescan_blobs)
         self._handoff = HintedHandoff(
             host, swarm, outbox, self.proposals, replicator, self._publish_item, self._purge_cleaner.discard
         )
@@ -130,11 +133,13 @@ class AppService:
         self._handoff.start()
         self.latest_values.start()
         self._purge_cleaner.start()
+        self._sweeper.start()
         self._receipt_claimer.start()
 
     async def close(self) -> None:
         """Stop all components. Pending work resumes at the next boot."""
         await self._queries.close()
+        await self._sweeper.close()
         await self._orphans.close()
         await self._receipt_claimer.close()
         await self.scheduled_publisher.close()
@@ -196,9 +201,7 @@ class AppService:
         server.register(local.ListEarlierReceipts, self._earlier_receipts)
         server.register(local.PutManifest, self._put_manifest)
         server.register(local.PutChunk, self._put_chunk)
-        server.register(
-            local.FetchManifest, lambda request: self._swarm.fetch_manifest(request.digest, self._online)
-        )
+        server.register(local.FetchManifest, self._fetch_manifest)
         server.register(
             local.FetchChunk, lambda request: self._swarm.fetch_chunk(request.digest, self._online)
         )
@@ -274,8 +277,21 @@ class AppService:
     async def _earlier_receipts(self, request: local.ListEarlierReceipts) -> tuple[bytes, ...]:
         return tuple(await self._outbox.earlier_receipts(request.author, request.start))
 
+    async def _fetch_manifest(self, request: local.FetchManifest) -> bytes:
+        year_name = archive_year_name(self._db, request.digest)
+        if year_name is None:
+            return await self._swarm.fetch_manifest(request.digest, self._online)
+        # Storage nodes still have a freed file if it was disputed before they could delete it.
+        if self._policy.is_storage_node() and await asyncio.to_thread(self._missing, request.digest):
+            raise FileInYearArchiveError(year_name)
+        try:
+            return await self._swarm.fetch_manifest(request.digest, self._online)
+        except BlobUnavailableError as error:
+            raise FileInYearArchiveError(year_name) from error
+
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
         manifest = Manifest.decode(request.manifest)
+        await self._sweeper.spare(manifest_hash(request.manifest))
         digest = await self._cache.write(partial(self._store.put_manifest, request.manifest))
         missing = await asyncio.to_thread(self._missing, digest)
         if not missing:
@@ -302,6 +318,8 @@ class AppService:
         for outcome in outcomes:
             assert isinstance(outcome, EntryOutcome)
             scopes.add((outcome.changes, outcome.scope))
+            if outcome.kind in (YearFilesFree.KIND, YearFilesAttach.KIND) and not outcome.code:
+                self._sweeper.on_list_changed(has_grown=outcome.kind == YearFilesFree.KIND)
         change_set = ChangeSet(ChangeScope(int(areas), *ids) for areas, ids in scopes)
         changes = change_set.areas
         if changes:
@@ -319,13 +337,25 @@ class AppService:
         if changes & _BLOB_CHANGES:
             self.reconciler.wake()
 
+    def _rescan_blobs(self) -> None:
+        self.reconciler.rescan()
+        self.reconciler.wake()
+
     def _in_transit(self) -> set[bytes] | None:
+        undelivered = self._undelivered()
+        if undelivered is None:
+            return None
+        return undelivered | {item.manifest for item in self._outbox.items.values() if item.manifest}
+
+    def _undelivered(self) -> set[bytes] | None:
+        """Return the blobs of autosaves, and of commands that are still being delivered or were rejected."""
         autosaved = self.latest_values.manifests()
         if autosaved is None or not self._orphans.loaded:
             return None
         referenced = autosaved | self._handoff.held_manifests() | self._orphans.pending_manifests()
         for item in self._outbox.items.values():
-            if item.manifest is not None:
+            is_delivered = item.finished_ms is not None and item.state is not ItemState.REJECTED
+            if item.manifest is not None and not is_delivered:
                 referenced.add(item.manifest)
             if item.is_pending:
                 referenced.update(referenced_blobs(item.envelope))

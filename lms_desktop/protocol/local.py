@@ -699,6 +699,10 @@ class PutChunk(Request[None]):
     essential: bool = True
 
 
+YEAR_ARCHIVED: Final = "year_archived"
+"""The error code of a `FetchManifest` for a file that has moved to a year archive."""
+
+
 class FetchManifest(Request[bytes]):
     """Get a manifest by hash, downloading it from a peer if necessary."""
 

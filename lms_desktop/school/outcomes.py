@@ -140,6 +140,8 @@ class Outcome(IntEnum):
     TERM_OUTSIDE_YEAR = 765
     COURSE_HAS_CLASS = 766
     COURSE_HAS_GRADES = 767
+    YEAR_NOT_FINISHED = 820
+    YEAR_HAS_ARCHIVE = 821
 
     # The ledger itself.
     UNKNOWN_ENTRY = 122
@@ -460,6 +462,10 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.UNKNOWN_YEAR: N_("This school year has been deleted. Choose another one."),
     Outcome.YEAR_FINISHED: N_("This school year is finished, so it cannot change. Choose a later year."),
+    Outcome.YEAR_NOT_FINISHED: N_(
+        "This school year is not finished, so its files must stay. Finish it first."
+    ),
+    Outcome.YEAR_HAS_ARCHIVE: N_("This school year cannot be deleted, because it has a year archive."),
     Outcome.YEARS_OVERLAP: N_("Two school years would overlap. A year must end before the next one starts."),
     Outcome.WRONG_YEAR: N_("This class belongs to another school year. Choose a class of the course's year."),
     Outcome.YEAR_IN_USE: N_(

@@ -80,6 +80,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.year_archives import archive_year_sql
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
 from lms_desktop.wire import Record, Since
 
@@ -413,11 +414,14 @@ def linked_blob_manifests(db: Database) -> list[bytes]:
 
 
 def linked_blob_sizes(db: Database, after: int) -> list[tuple[list[bytes], int, int]]:
-    """Return (linked manifests, log index, declared total bytes) of the kept versions after index `after`."""
-    sql = """
+    """Return (linked manifests, log index, declared total bytes) of the kept versions after index `after`.
+
+    Blobs that have moved to a year archive are omitted.
+    """
+    sql = f"""
         SELECT l.manifest, l.position, d.linked_bytes FROM school_linked_blobs l
         CROSS JOIN school_items i ON i.position = l.position CROSS JOIN school_records d ON d.item = i.item
-        WHERE l.position > ?"""
+        WHERE l.position > ? AND {archive_year_sql("l.manifest")} IS NULL"""
     versions: dict[int, tuple[list[bytes], int, int]] = {}
     for manifest, position, size in db.execute(sql, (after,)):
         versions.setdefault(position, ([], position, size))[0].append(manifest)

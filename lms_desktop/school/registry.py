@@ -6,6 +6,8 @@ from lms_desktop.school import (
     import_history,  # noqa: F401
     records,  # noqa: F401
     revisions,  # noqa: F401
+    year_archives,  # noqa: F401
+    year_files,  # noqa: F401
 )
 from lms_desktop.school.attendance import attendance, lesson_end  # noqa: F401
 from lms_desktop.school.audit import audit, held_changes, personal_data, rejections, retention  # noqa: F401

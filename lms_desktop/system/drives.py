@@ -1,6 +1,7 @@
 """Finds removable drives. These functions can block on a disk, so call them from a thread or subprocess."""
 
 import os
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -33,6 +34,29 @@ def is_on_own_disk(folder: Path, data_dir: Path) -> bool:
     Raises:
         OSError: The folder does not exist.
     """
+    return folder.stat().st_dev in _own_devices(data_dir)
+
+
+def external_disk(folder: Path, data_dir: Path) -> str | None:
+    """Identify the disk that holds `folder` while it stays plugged in. Return None for the computer's own.
+
+    Only on Linux are the partitions of one disk recognised as the same disk.
+
+    Raises:
+        OSError: The folder does not exist.
+    """
+    disk = _disk_of(folder.stat().st_dev)
+    return None if disk in map(_disk_of, _own_devices(data_dir)) else disk
+
+
+def _own_devices(data_dir: Path) -> set[int]:
     own_folders = (data_dir, Path(data_dir.absolute().anchor), Path.home())
-    own_devices = {path.stat().st_dev for path in own_folders if os.access(path, os.F_OK)}
-    return folder.stat().st_dev in own_devices
+    return {path.stat().st_dev for path in own_folders if os.access(path, os.F_OK)}
+
+
+def _disk_of(device: int) -> str:
+    if sys.platform == "linux":
+        block_device = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}")
+        if (block_device / "partition").exists():
+            return block_device.resolve().parent.name
+    return str(device)

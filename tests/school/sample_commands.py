@@ -154,6 +154,7 @@ from lms_desktop.school.submissions.partners import PartnerDecide, PartnerName
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
+from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree
 from lms_desktop.school.years import SchoolYear
 from tests.school.discussions.debate import Debate
 from tests.school.sample_records import Diary, Mark, sample_types
@@ -227,6 +228,8 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     RolloverSave: ("administrator",),
     CourseProvision: ("administrator",),
     CourseCopyAdvance: STAFF,
+    YearFilesFree: ("administrator",),
+    YearFilesAttach: ("administrator",),
     YearFinish: ("administrator",),
     CourseSetYears: STAFF_AND_ADMINISTRATOR,
     CohortLink: STAFF_AND_ADMINISTRATOR,
@@ -380,6 +383,8 @@ def _build_scenario() -> Scenario:
         ADMIN,
         CalendarSave((SchoolYear(1, "2026–27", 100, 399),), (SchoolTerm(2, "2026–27", "Spring", 200, 299),)),
     )
+    world.accept(ADMIN, CalendarSave((SchoolYear(3, "2025–26", 10, 99),)))
+    world.accept(ADMIN, YearFinish(3))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
@@ -465,6 +470,8 @@ def _build_scenario() -> Scenario:
         CourseProvision(Course("Art", "A1", ""), make_generation(instructor), 1, course),
         CourseCopyAdvance(course, CopyStage.COMPLETE),
         YearFinish(1),
+        YearFilesFree(3, (bytes(12),)),
+        YearFilesAttach(3, (bytes(12),)),
         CourseSetYears(course, (1,)),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),

@@ -37,6 +37,7 @@ CATEGORIES = {
     N_("Reading activity"): (140, 159),
     N_("School"): (160, 179),
     N_("School years"): (760, 799),
+    N_("Year archives"): (820, 829),
     N_("Recovery kit"): (720, 729),
     N_("Report card settings"): (810, 814),
     N_("Tutor"): (180, 199),

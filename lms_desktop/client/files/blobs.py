@@ -169,7 +169,7 @@ async def copy_blob(link: Link, source_hash: bytes, transform: ChunkTransform, c
     hashes = []
     total = 0
     for index, digest in enumerate(source_hashes):
-        chunk = await _get_chunk(link, digest)
+        chunk = await get_chunk(link, digest)
         last = index == len(source_hashes) - 1
         data = await _transform_chunk(transform, index, chunk, last=last)
         hashes.append(chunk_hash(data))
@@ -192,7 +192,7 @@ async def fetch_blob(link: Link, digest: bytes, on_advance: Callable[[], None] =
     manifest = (await get_manifest(link, digest)).encode()
     if missing := await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S):
         for chunk in missing:
-            data = await _get_chunk(link, chunk, _when_advanced(on_advance))
+            data = await get_chunk(link, chunk, _when_advanced(on_advance))
             await link.call(PutChunk(chunk, data), timeout_s=_PUT_TIMEOUT_S)
             on_advance()
         await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
@@ -264,7 +264,7 @@ async def get_manifest(link: Link, digest: bytes) -> Manifest:
     """Fetch a manifest by hash, from a peer if necessary, and verify it.
 
     Raises:
-        NodeRequestError: The manifest is unavailable, corrupt or erased.
+        NodeRequestError: The manifest is unavailable, corrupt, erased or in a year archive.
     """
     if digest == ERASED_HASH:
         raise NodeRequestError("erased", _("This was erased by an administrator."))
@@ -277,7 +277,8 @@ async def get_manifest(link: Link, digest: bytes) -> Manifest:
         raise _corrupt_blob_error() from error
 
 
-async def _get_chunk(link: Link, digest: bytes, on_wait: _OnWait = lambda done: None) -> bytes:
+async def get_chunk(link: Link, digest: bytes, on_wait: _OnWait = lambda done: None) -> bytes:
+    """Fetch a chunk by hash, without decrypting it. Raises like `get_manifest`."""
     data = await _call_with_progress(link, FetchChunk(digest), digest, on_wait)
     if chunk_hash(data) != digest:
         raise _corrupt_blob_error()
@@ -379,7 +380,7 @@ class StoredFiles:
             if not 0 <= index < len(hashes):
                 raise hash_mismatch_error()
             size = layout.chunk_size_at(index)
-            chunk = await _get_chunk(self._link, hashes[index], lambda done: on_fraction(min(done / size, 1)))
+            chunk = await get_chunk(self._link, hashes[index], lambda done: on_fraction(min(done / size, 1)))
             last = index == len(hashes) - 1
             if self._key is None:
                 self._cached_chunk = index, chunk

@@ -5,9 +5,10 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionContent, encryption_context
-from lms_desktop.client.errors import OutdatedKeyError
+from lms_desktop.client.errors import NodeRequestError, OutdatedKeyError
 from lms_desktop.client.files.blobs import StoredFiles, hash_mismatch_error
 from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import YEAR_ARCHIVED
 from lms_desktop.school.grading.grades import GradeRow
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.trust.item_encryption import FileKey
@@ -62,6 +63,16 @@ async def decrypt_own_details(session: Session, version: SubmissionRow) -> Submi
     item_key = session.decryptor.item_key_as_student(version, SUBMISSION)
     details = session.decryptor.decrypt_as_student(version, SubmissionContent)
     return await load_file_list(session, version, item_key, details)
+
+
+async def decrypt_own_summary(session: Session, version: SubmissionRow) -> SubmissionContent:
+    """Like `decrypt_own_details`, but leave `files` empty if a long file list is in a year archive."""
+    try:
+        return await decrypt_own_details(session, version)
+    except NodeRequestError as error:
+        if error.code != YEAR_ARCHIVED:
+            raise
+    return session.decryptor.decrypt_as_student(version, SubmissionContent)
 
 
 def find_conflicting_version(versions: Iterable[SubmissionRow]) -> SubmissionRow | None:

@@ -11,7 +11,7 @@ from lms_desktop.client.encryption import SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_student_submissions
 
@@ -72,7 +72,7 @@ async def export_history_csv(
     status_columns = ("claimed_by_device", "accepted", "due", "timing", "state", "withdrawn", "graded")
     zone = session.zone
     decrypted = [
-        (entry.row, entry.details and await decrypt_own_details(session, entry.row)) for entry in entries
+        (entry.row, entry.details and await decrypt_own_summary(session, entry.row)) for entry in entries
     ]
     lines = [
         (
@@ -89,7 +89,7 @@ async def export_history_csv(
             format_iso_time(row.released_at, zone),
         )
         for row, details in decrypted
-        for file in (details.files if details else (None,))
+        for file in (details.files if details and details.files else (None,))
     ]
     return await save_csv(destination, (*file_columns, *status_columns), lines)
 

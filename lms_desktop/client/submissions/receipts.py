@@ -15,7 +15,7 @@ from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.locales import printout_language
 from lms_desktop.protocol.local import GetEnvelope, GetReceipt, ItemState, ListEarlierReceipts, OutboxItem
@@ -78,7 +78,7 @@ async def load_receipt(
     file_receipt = FileReceipt.parse(raw)
     parsed = file_receipt.signed
     if details.file_list is not None:
-        details = await decrypt_own_details(session, version)
+        details = await decrypt_own_summary(session, version)
         raw = encode(FileReceipt(file_receipt.receipt, details.nonce, details.files))
     machines = await session.query(list_machines)
     names = {machine.machine: machine.name for machine in machines}

@@ -26,6 +26,7 @@ from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
+from lms_desktop.school.year_archives import is_freed
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
@@ -110,6 +111,7 @@ class LedgerSource:
         db.execute("COMMIT")
         self._values.read(data, genesis.cluster_id, db)
         files += sorted(self._values.blobs.difference(files))
+        files = [name for name in files if not is_freed(db, name) or self._manifest(name) is not None]
         self._stored = [name for name in files if self._manifest(name) is not None]
         self.missing = len(files) - len(self._stored) + self._values.unreadable
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())

@@ -224,6 +224,11 @@ class BlobStore:
                             inventory[digest][chunk] = size
         return inventory
 
+    def small_object_hashes(self) -> list[bytes]:
+        """Return the hashes of all manifests and small chunks, without reading them."""
+        with self._reporting_errors():
+            return [stored.digest for stored in self._small.listing()]
+
     def reindex(self) -> None:
         """Scan the chunk files, to correct `used_bytes` after a power cut and find unreadable folders."""
         self._files.scan()
@@ -238,7 +243,7 @@ class BlobStore:
             UnreadableManifestsError: One of them is unreadable, so its chunks would look unreferenced.
         """
         manifests = set(referenced)
-        keep = manifests | self._chunks_of(manifests)
+        keep = manifests | self.chunks_of(manifests)
         now = self._now()
         with self._reporting_errors():
             objects = self._files.scan() + self._small.listing()
@@ -256,9 +261,16 @@ class BlobStore:
         Raises:
             UnreadableManifestsError: A manifest in either collection is unreadable.
         """
-        chunks = self._chunks_of(manifests, skip_corrupt=True)
+        chunks = self.chunks_of(manifests, skip_corrupt=True)
         if chunks:
-            chunks -= self._chunks_of(referenced)
+            chunks -= self.chunks_of(referenced)
+        return self._delete_blobs(manifests, chunks)
+
+    def delete_except(self, manifests: Collection[bytes], kept_chunks: set[bytes]) -> int:
+        """Like `delete`, for a caller that deletes in batches and so lists the chunks to keep only once."""
+        return self._delete_blobs(manifests, self.chunks_of(manifests, skip_corrupt=True) - kept_chunks)
+
+    def _delete_blobs(self, manifests: Collection[bytes], chunks: Collection[bytes]) -> int:
         # Authors choose these hashes, and may have named someone else's chunk as a manifest or the reverse.
         return self.delete_objects(
             {digest for digest in chunks if self.raw_manifest(digest) is None}
@@ -284,7 +296,7 @@ class BlobStore:
             self.full_reason = ""
         return freed
 
-    def _chunks_of(self, manifests: Iterable[bytes], *, skip_corrupt: bool = False) -> set[bytes]:
+    def chunks_of(self, manifests: Iterable[bytes], *, skip_corrupt: bool = False) -> set[bytes]:
         """Return the chunk hashes of those manifests that are stored.
 
         Raises:

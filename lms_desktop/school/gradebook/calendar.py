@@ -125,6 +125,9 @@ def _merge_years(db: Database, command: CalendarSave, ctx: CommandContext) -> di
     years = {year.id: year for year in (*saved.values(), *command.years) if year.id not in command.removed}
     for year_id in command.removed:
         require_open_year(db, year_id)
+        require_no_row(
+            db, Outcome.YEAR_HAS_ARCHIVE, "SELECT 1 FROM school_freed_files WHERE year = ?", (year_id,)
+        )
         if years:
             for table in ("school_course_years", "school_cohort_years"):
                 require_no_row(db, Outcome.YEAR_IN_USE, f"SELECT 1 FROM {table} WHERE year = ?", (year_id,))

@@ -176,6 +176,7 @@ CREATE TABLE IF NOT EXISTS school_grade_files (
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_grade_files_student ON school_grade_files (student, size);
+CREATE INDEX IF NOT EXISTS school_grade_files_assignment ON school_grade_files (assignment);
 CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (position);
 """)
 

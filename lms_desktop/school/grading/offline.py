@@ -3,6 +3,7 @@
 from lms_desktop.school.courses.courses import teaches_student_sql
 from lms_desktop.school.paper.placements import SCANNED_PAGE, SCANS_OF_PLACEMENT_SQL, SCRIPT, PageState
 from lms_desktop.school.schema import Database
+from lms_desktop.school.year_archives import archive_year_sql
 
 _FILES = f"""
 WITH taught AS (
@@ -37,7 +38,8 @@ SELECT manifest, size FROM (
     FROM taught f JOIN school_assignments a ON a.course = f.course WHERE NOT a.archived
     UNION ALL SELECT m.manifest, m.size, m.position, 0
     FROM taught f JOIN school_images m ON m.course = f.course
-) WHERE manifest <> zeroblob(32) ORDER BY urgent DESC, position DESC
+) WHERE manifest <> zeroblob(32) AND {archive_year_sql("manifest")} IS NULL
+ORDER BY urgent DESC, position DESC
 """
 
 

@@ -70,6 +70,7 @@ from lms_desktop.school.submissions.submission_status import (
     HELD_SQL,
     SUBMITTED_SQL,
 )
+from lms_desktop.school.year_archives import archive_year_sql
 from lms_desktop.trust.receipts import required_attestations
 from lms_desktop.wire import Since
 
@@ -720,13 +721,13 @@ def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, 
 def encrypted_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int]]:
     """Return (manifest hash, log index, declared plaintext bytes) of the encrypted blobs after `after`.
 
-    Unlike `encrypted_blob_manifests`, this cannot be answered from the SQL index alone.
+    Unlike `encrypted_blob_manifests`, this omits the blobs that have moved to a year archive, and cannot be
+    answered from the SQL index alone.
     """
+    where = f"position > :after AND manifest <> zeroblob(32) AND {archive_year_sql('manifest')} IS NULL"
     return db.execute(
-        "SELECT manifest, position, size FROM school_items "
-        "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
-        "SELECT manifest, position, size FROM school_grade_files "
-        "WHERE position > :after AND manifest <> zeroblob(32) ORDER BY position",
+        f"SELECT manifest, position, size FROM school_items WHERE {where} UNION ALL "
+        f"SELECT manifest, position, size FROM school_grade_files WHERE {where} ORDER BY position",
         {"after": after},
     ).fetchall()
 

@@ -124,6 +124,7 @@ from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
 from lms_desktop.school.workspaces.workspaces import LoweredHand
+from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach, YearFilesFree
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.trust.genesis import FIRST_MACHINE
 from lms_desktop.trust.keyring import RecoveryKey
@@ -295,6 +296,9 @@ class Story:
         last_year = new_year("Last year", today - 13 * month, today - 3 * month)
         await save_calendar(self.admin, [last_year])
         await finish_year(self.admin, last_year.id)
+        files = (b"a" * FINGERPRINT_BYTES, b"b" * FINGERPRINT_BYTES)
+        await self.admin.send(YearFilesFree(last_year.id, files), label="")
+        await self.admin.send(YearFilesAttach(last_year.id, files[:1]), label="")
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course

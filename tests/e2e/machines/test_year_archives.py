@@ -1,0 +1,215 @@
+"""Moving a finished year's files to two drives, and attaching them again, on real nodes."""
+
+import asyncio
+import contextlib
+import errno
+import os
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop.backup import destination
+from lms_desktop.client import signin
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.grading_list import open_submission
+from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
+from lms_desktop.client.machines.year_space import load_year_space
+from lms_desktop.client.submissions.receipts import load_receipt
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.gateway.errors import error_reply
+from lms_desktop.protocol.local import ItemState, ListMachines
+from lms_desktop.school.courses.courses import CourseArchive
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
+from tests.e2e.lab import Classroom, has_blob, read_single_file, submit_file
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, restore_latest
+from tests.support.drives import stick as stick
+from tests.support.polling import eventually, until
+from tests.support.returned_scripts import release_grade
+from tests.support.terms import define_terms
+from tests.support.year_archives import archive_year, attach_year, ignore_progress, two_drives, write_copies
+
+WORK = bytes(range(256)) * 10_000  # Two of these fill more than one part.
+
+
+@dataclass
+class FinishedYear:
+    id: int
+    name: str
+    versions: list[SubmissionRow]
+
+
+async def teach_and_finish(room: Classroom, folder: Path) -> FinishedYear:
+    await define_terms(room.admin)
+    path = folder / "work.sb3"
+    path.write_bytes(WORK)
+    state = ItemState.DURABLE if len(room.school.nodes) > 1 else ItemState.ACCEPTED
+    for student in room.students:
+        await submit_file(student, room.assignment, path, until=state)
+    (year,) = await load_years(room.admin)
+    with pytest.raises(InvalidInputError, match="not finished"):
+        await write_copies(room.admin, year.id, folder)
+    versions = await eventually(lambda: room.instructor.query(list_assignment_submissions, room.assignment))
+    await release_grade(room.instructor, room.assignment, room.students[0].person.number, 1500)
+    await finish_year(room.admin, year.id)
+    return FinishedYear(year.id, year.name, sorted(versions, key=lambda row: row.student))
+
+
+def list_parts(folder: Path) -> list[Path]:
+    return sorted(folder.glob("*/lms-year-archive-*/parts/*/*"))
+
+
+def wait_until_freed(node: DemoNode) -> None:
+    until(lambda: not any(path.is_file() for path in (node.data / "blobs" / "chunks").rglob("*")))
+
+
+async def read_work(room: Classroom, version: SubmissionRow) -> bytes:
+    return await read_single_file(await open_submission(room.instructor, version=version))
+
+
+def test_every_computer_frees_and_regains_the_files_even_one_that_was_off(
+    lab: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        year = await teach_and_finish(lab, tmp_path)
+        (version,) = year.versions
+        nodes = lab.school.nodes
+        until(lambda: all(has_blob(node, version.manifest) for node in nodes))
+        machines = (await lab.admin.link.call(ListMachines())).machines
+        leader = next(machine.name for machine in machines if machine.role == "leader")
+        absent = next(node for node in nodes[1:] if node.name != leader)
+        absent.kill()
+        await archive_year(lab.admin, year.id, tmp_path)
+        await absent.restart()
+        for node in nodes:
+            wait_until_freed(node)
+
+        with pytest.raises(NodeRequestError, match=f"year archive {year.name}") as caught:
+            await read_work(lab, version)
+        assert year.name.encode() in error_reply(1, caught.value)
+        assert (await load_gradebook(lab.students[0], course=lab.course)).lines[0].percent == 7500
+        assert (await load_receipt(lab.students[0], version=version)).details.files
+        (space,) = await load_year_space(lab.admin)
+        assert (space.stored_bytes, space.freed_bytes) == (0, len(WORK))
+
+        await attach_year(lab.admin, year.id, tmp_path)
+        until(lambda: all(has_blob(node, version.manifest) for node in nodes))
+        assert await read_work(lab, version) == WORK
+
+        parts = list_parts(tmp_path)
+        await archive_year(lab.admin, year.id, tmp_path)
+        assert list_parts(tmp_path) == parts
+        for node in nodes:
+            wait_until_freed(node)
+
+    asyncio.run(scenario())
+
+
+def test_bad_drives_free_nothing_and_a_repetition_finishes(
+    classroom: Classroom, stick: Path, tmp_path: Path
+) -> None:
+    admin = classroom.admin
+    write_file = destination._write_file
+    red, blue = two_drives(tmp_path)
+
+    def fill(path: Path, data: bytes) -> None:
+        if blue in path.parents:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        write_file(path, data)
+
+    def unplug(path: Path, data: bytes) -> None:
+        write_file(path, data)
+        shutil.rmtree(blue, ignore_errors=True)
+
+    def corrupt(path: Path, data: bytes) -> None:
+        write_file(path, data[:-1] if blue in path.parents else data)
+
+    async def scenario() -> None:
+        year = await teach_and_finish(classroom, tmp_path)
+        with pytest.raises(InvalidInputError, match="Only an administrator"):
+            await write_copies(classroom.instructor, year.id, tmp_path)
+        for folders, message in (
+            ([stick], "two different"),
+            (two_drives(stick), "two different"),
+            ([stick, red], "own disk"),
+        ):
+            with pytest.raises(InvalidFileError, match=message):
+                await write_year_archive(admin, year.id, folders, ignore_progress)
+        (stick / "BLUE").rmdir()
+        (stick / "BLUE").symlink_to(stick / "RED")
+        with pytest.raises(InvalidFileError, match="two different"):
+            await write_copies(admin, year.id, stick)
+        for fault, message in ((fill, "full"), (unplug, "removed"), (corrupt, "faulty")):
+            with (
+                patch.object(destination, "_write_file", fault),
+                pytest.raises(InvalidFileError, match=f"{message}.*BLUE"),
+            ):
+                await archive_year(admin, year.id, tmp_path)
+        assert (await load_year_space(admin))[0].freed_bytes == 0
+
+        copies = await write_copies(admin, year.id, tmp_path)
+        await admin.send(CourseArchive(classroom.course, False), label="")
+        assert await free_year_files(admin, copies) == 0
+        await submit_file(classroom.students[1], classroom.assignment, tmp_path / "work.sb3")
+        await admin.send(CourseArchive(classroom.course, True), label="")
+        assert await free_year_files(admin, copies) == 2
+        assert (await load_year_space(admin))[0].stored_bytes == len(WORK)
+
+        assert len((await archive_year(admin, year.id, tmp_path)).files) == 1
+        wait_until_freed(classroom.school.nodes[0])
+        with pytest.raises(InvalidFileError, match="was not found"):
+            await attach_year(admin, year.id, tmp_path / "other drives")
+        max(red.glob("*/parts/*/*"), key=lambda path: path.stat().st_size).write_bytes(b"damaged")
+        assert list((await write_copies(admin, year.id, tmp_path)).lacking) == [red]
+        damaged = await attach_year(admin, year.id, tmp_path)
+        assert damaged.files
+        assert damaged.lacking
+        assert not (await attach_year(admin, year.id, tmp_path, drive=1)).lacking
+        for version in year.versions:
+            assert await read_work(classroom, version) == WORK
+
+    asyncio.run(scenario())
+
+
+def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_files(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario(node: DemoNode) -> None:
+        year = await teach_and_finish(classroom, tmp_path)
+        kept, erased = year.versions
+        await archive_year(classroom.admin, year.id, tmp_path)
+        wait_until_freed(classroom.school.nodes[0])
+        content = await erasure.find_personal_content(classroom.admin, person=erased.student)
+        await erasure.erase(classroom.admin, entries=content.own, reason="Request", person=erased.student)
+        drive = two_drives(tmp_path)[0]
+        contents = (await back_up(classroom.admin, drive)).contents
+        assert (contents.files, contents.missing) == (0, 0)
+
+        await node.restart()
+        key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
+        passphrase = classroom.passphrase("ines")
+        await restore_latest(node, drive, key, passphrase)
+        admin = await signin.sign_in(
+            node.link, username="ines", passphrase=passphrase, user_data=node.user_data
+        )
+
+        async def is_complete() -> bool:
+            machines = (await admin.link.call(ListMachines())).machines
+            return (await admin.status()).quorum and any(
+                row.is_local and row.has_all_files for row in machines
+            )
+
+        await eventually(is_complete)
+        assert not (await attach_year(admin, year.id, tmp_path)).lacking
+        assert has_blob(node, kept.manifest)
+        assert not has_blob(node, erased.manifest)
+
+    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with contextlib.closing(node):
+        asyncio.run(scenario(node))
