@@ -76,7 +76,7 @@ def read_scanned_page(
     is_alone = len(pages) == 1 and len(pages[0].codes) == len(searched.codes) and not has_uncoded_page
     if is_alone:
         return [_read_alone(searched, pages[0])]
-    cut_out = [page for page in pages if can_cut_out(page, searched.codes)]
+    cut_out = [page for page in pages if can_cut_out(page, pages, searched.codes)]
     if has_uncoded_page or sum(len(page.codes) for page in pages) < len(searched.codes):
         # A neighbour without a layout cannot be painted over, and it may be what hides a missing code.
         cut_out = [page for page in cut_out if len(page.codes) == CORNERS]

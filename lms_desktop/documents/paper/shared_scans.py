@@ -21,6 +21,8 @@ from lms_desktop.documents.paper.corner_codes import (
 
 _SPILL: Final = 85
 """How far beyond a page's edge its writing is assumed to reach: 3 mm, in layout units."""
+_OVERLAP_SAMPLES: Final = 100
+"""The number of points along each side of a page that are tested for overlap: under 3 mm apart on A4."""
 _SAME_PAGE_DISTANCE: Final = 0.45
 """How far apart two codes of one page may put its centre, as a share of the page's shorter side."""
 
@@ -46,6 +48,12 @@ class FoundPage(NamedTuple):
         """The middle of the page in pixels, with shape (1, 2)."""
         return self.location.project(self.size[None] / 2)
 
+    @property
+    def between_codes(self) -> np.ndarray:
+        """The top left and bottom right of the box around all four codes, in layout units. Shape (2, 2)."""
+        corners = np.concatenate([box_outline(box) for box in self.printed.corners])
+        return np.array((corners.min(0), corners.max(0)))
+
     def outline(self, margin: int = 0) -> np.ndarray:
         """Return the corners in pixels, with shape (4, 2), after adding a margin in layout units."""
         box = Box(0, 0, self.printed.width + 2 * margin, self.printed.height + 2 * margin)
@@ -68,17 +76,29 @@ def find_pages(codes: Sequence[FoundCode], layouts: Sequence[PrintLayout]) -> li
     return sorted(pages, key=lambda page: _row_and_column(page, pages[0]))
 
 
-def can_cut_out(page: FoundPage, codes: Sequence[FoundCode]) -> bool:
-    """Return whether a page's position is certain, and none of the scan's other `codes` lies on it."""
+def can_cut_out(page: FoundPage, pages: Sequence[FoundPage], codes: Sequence[FoundCode]) -> bool:
+    """Return whether a page's position is certain, and none of the scan's other pages or codes lies on it."""
+    if page.knows_perspective and any(_may_cover(other, page) for other in pages if other is not page):
+        return False
     on_page = [code for code in codes if page.contains_any(code.outline.mean(0, keepdims=True))]
     return page.location.is_confirmed and len(on_page) == len(page.codes)
+
+
+def _may_cover(other: FoundPage, page: FoundPage) -> bool:
+    """Return whether `other` reaches between the codes of `page`, and is not known to lie underneath."""
+    visible_codes = np.array([code.outline.mean(0) for code in page.codes])
+    if other.location.is_confirmed and other.contains_any(visible_codes):
+        return False
+    start, end = page.between_codes
+    grid = np.stack(np.meshgrid(*np.linspace(start, end, _OVERLAP_SAMPLES).T), axis=-1)
+    return other.contains_any(page.location.project(grid.reshape(-1, 2)))
 
 
 def hide_neighbours(image: Image.Image, page: FoundPage, pages: Sequence[FoundPage]) -> None:
     """Paint over the other pages where they reach into `image`, which is `page` after straightening.
 
-    That happens if a sheet was cut crookedly. If three of the page's codes are visible, then it lies on top,
-    and everything between its codes is its own.
+    That happens if a sheet was cut crookedly. If three of the page's codes are visible, then `can_cut_out`
+    has established that everything between its codes is its own.
     """
     scale = image.width / page.printed.width
     mask = Image.new("1", image.size)
@@ -87,8 +107,7 @@ def hide_neighbours(image: Image.Image, page: FoundPage, pages: Sequence[FoundPa
         if other is not page:
             draw.polygon((scale * page.location.unproject(other.outline(_SPILL))).ravel().tolist(), 1)
     if page.knows_perspective:
-        corners = scale * np.concatenate([box_outline(box) for box in page.printed.corners])
-        draw.rectangle((*corners.min(0), *corners.max(0)), 0)
+        draw.rectangle((scale * page.between_codes).ravel().tolist(), 0)
     image.paste("white", mask=mask)
 
 

@@ -124,7 +124,9 @@ def _stack_group(stack: Sequence[PilePage], review: PileReview) -> PageGroup:
         title = _("Photocopy")
     if review.stack_kind(stack) is PileIssueKind.BROKEN_SEQUENCE:
         return PageGroup(title, _("Broken sequence"), "danger", _tiles(stack, review), is_stack=True)
-    return PageGroup(title, _("No student"), "warning", _tiles(stack, review), is_stack=True)
+    may_mix_students = len(stack) > 1 and stack[0].id in review.pile.photocopies
+    status = _("Compare names") if may_mix_students else _("No student")
+    return PageGroup(title, status, "warning", _tiles(stack, review), is_stack=True)
 
 
 def _tiles(pages: Sequence[PilePage], review: PileReview) -> tuple[PageTile, ...]:

@@ -188,9 +188,27 @@ class ReviewTab(QWidget):
             advice.append(_("If the handwriting differs, choose Sort as photocopies."))
         if issue.kind is _Kind.UNKNOWN and (name := self._name_before(issue.pages[0])):
             advice.append(_("The page before it in the file belongs to {name}.").format(name=name))
+        if issue.kind in (_Kind.UNKNOWN, _Kind.OTHER_TEST) and (names := self._names_beside(issue.pages[0])):
+            text = _("It was in the same image as pages of {names}. Check that no part of it shows on them.")
+            advice.append(text.format(names=", ".join(names)))
+        photocopies = self._editor.review.pile.photocopies.values()
+        if issue.kind is _Kind.NO_SCRIPT and any(len(stack) > 1 for stack in photocopies):
+            advice.append(_("If their photocopy lacks a page, the rest may be in a classmate's script."))
         if issue.student in self._editor.review.released:
             advice.append(_("The grade is released. The student sees a new page only after another release."))
         return " ".join(advice)
+
+    def _names_beside(self, page: PilePage) -> list[str]:
+        """Return the names of the students who have another page that was cut out of the same image."""
+        image = page.scan.file, page.scan.index
+        return [
+            self._names[student.student]
+            for student in self._editor.review.pile.students.values()
+            if any(
+                other.id != page.id and (other.scan.file, other.scan.index) == image
+                for other in student.pages
+            )
+        ]
 
     def _name_before(self, page: PilePage) -> str:
         """Return the name of the student who owns the page scanned just before `page`, or "".

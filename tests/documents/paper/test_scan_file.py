@@ -449,3 +449,15 @@ def test_a_sheet_under_an_unknown_neighbour_goes_to_review(
     glass.paste(tear_corners(other.image, *torn), (own.image.width - 150, 0))
     layout = replace(small_sheets.layout, copies=small_sheets.layout.copies[:1])
     assert problems(read(image_file(glass, "PNG"), layout)) == [PageProblem.SEVERAL_PAGES]
+
+
+def test_a_sheet_goes_to_review_if_a_neighbour_reaches_between_its_codes(small_sheets: PrintedTest) -> None:
+    """The neighbour's overlapping corner has no readable code, and hides none."""
+    own, other, *_rest = write_copies(small_sheets.copies, small_sheets.layout, 1)
+    turned = tear_corners(other.image, 0).convert("RGBA").rotate(45, Image.Resampling.BICUBIC, expand=True)
+    glass = Image.new("L", (1550, 1100), "white")
+    glass.paste(own.image)
+    glass.paste(turned, (own.image.width - 200, 0), turned)
+    scanned = read(image_file(glass, "PNG"), small_sheets.layout)
+    assert own.code not in [page.reading.code for page in scanned]
+    assert problems(scanned)[-1] is PageProblem.SEVERAL_PAGES

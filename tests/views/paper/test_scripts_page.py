@@ -23,6 +23,7 @@ from lms_desktop.client.paper.import_job import ScanImportJob
 from lms_desktop.client.paper.pile import Pile, load_pile
 from lms_desktop.client.paper.review import PileIssueKind
 from lms_desktop.client.paper.scripts import load_script, load_scripts
+from lms_desktop.client.paper.staging import PageSource, PageStager
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.session import Session
 from lms_desktop.school.paper.print_runs import SPARE
@@ -35,7 +36,7 @@ from tests.support.piles import add_paper_test, add_scans, print_copies, read_as
 from tests.support.quiz_items import sample_quiz
 from tests.support.quiz_scripts import publish_on_paper, scan_script
 from tests.support.script_grading import grade, release_all
-from tests.support.scripts import page_jpeg
+from tests.support.scripts import NO_CODE, page_jpeg
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.grading_page import GradingScenario
@@ -111,10 +112,13 @@ class Sorter:
     def issues(self) -> list[str]:
         return [issue.kind.name for issue in self.actor.page.review.table.rows.rows if issue.is_open]
 
-    def remedy(self, kind: PileIssueKind, name: str) -> None:
+    def show_issue(self, kind: PileIssueKind) -> None:
         page = self.actor.page
         page.tabs.setCurrentWidget(page.review)
         page.review.table.select(page.editor.review.issues_of(kind)[0].identity)
+
+    def remedy(self, kind: PileIssueKind, name: str) -> None:
+        self.show_issue(kind)
         self.actor.press(f"scripts.remedy.{name}")
 
     def last_message(self) -> str:
@@ -574,3 +578,30 @@ def test_photocopies_are_named_stack_by_stack_and_a_gap_is_flagged(sorter: Sorte
     assert sorter.scripts() == [None] * 3
     sorter.actor.run(arranging.confirm_scripts(sorter.colleague, sorter.pile()))
     assert sorter.scripts() == [pages[:2], None, pages[3:]]
+
+
+def test_two_halves_that_look_like_one_photocopy_prompt_a_check(sorter: Sorter) -> None:
+    """Yusuf's last page and Zofia's first page were not scanned."""
+    sorter.print_copies()
+    sorter.open()
+    sorter.scan(*(read_as(4, number) for number in (1, 2, 1, 2)))
+    sorter.remedy(PileIssueKind.PHOTOCOPY, "assign")
+    assert {group.status for group in sorter.actor.page.pages.grid.groups} == {"Compare names"}
+    sorter.type_names("mia", "yus")
+    sorter.show_issue(PileIssueKind.NO_SCRIPT)
+    assert "in a classmate's script" in sorter.actor.visible_text()
+
+
+def test_an_unknown_page_names_the_students_whose_pages_it_may_cover(sorter: Sorter) -> None:
+    async def import_one_image() -> None:
+        stager = await PageStager.start(sorter.colleague, **sorter.where)
+        for number, reading in enumerate((read_as(1, 1), NO_CODE)):
+            source = PageSource(bytes([number]) * 32, bytes(32), "photo.jpg", 0, number)
+            await stager.add(source, reading, page_jpeg(number), page_jpeg(number))
+        await stager.finish()
+
+    sorter.print_copies()
+    sorter.actor.run(import_one_image())
+    sorter.open()
+    sorter.show_issue(PileIssueKind.UNKNOWN)
+    assert "same image as pages of Mia" in sorter.actor.visible_text()
