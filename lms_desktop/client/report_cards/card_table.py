@@ -204,17 +204,17 @@ def _class_means(text: CardText) -> dict[int, CardMark]:
     return {marks.course: marks.class_mean for _subject, marks in rows if marks.class_mean.value is not None}
 
 
-def keep_class_means(released: CardText, current: CardText, new_grades: Counter[int]) -> CardText:
-    """Return `current`, but with the released card's class mean in each subject that has few new grades.
+def keep_class_means(signed: CardText, current: CardText, new_grades: Counter[int]) -> CardText:
+    """Return `current`, but with the signed card's class mean in each subject that has few new grades.
 
     Otherwise a student who compares the two cards could work out the mark of a classmate who joined the
     class or sat a test late.
 
     Args:
-        new_grades: How many of the class's grades each course has issued since `released` was signed.
+        new_grades: How many of the class's marks each course has added or changed since `signed`.
     """
     means = _class_means(current)
-    for course_id, mean in _signed_class_means(released, current).items():
+    for course_id, mean in _signed_class_means(signed, current).items():
         if new_grades[course_id] < MIN_NEW_GRADES_FOR_CLASS_MEAN:
             means[course_id] = mean
     return replace(current, subjects=tuple(_with_class_mean(subject, means) for subject in current.subjects))

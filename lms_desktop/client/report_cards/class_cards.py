@@ -164,6 +164,14 @@ class CardLayout:
     can_store_table: bool
 
 
+@dataclass(frozen=True, slots=True)
+class MarkChange:
+    """When one student's mark in a course got its current value, in Unix ms."""
+
+    course_id: int
+    timestamp: int
+
+
 @dataclass(frozen=True)
 class CardSheet:
     """A tutor group's report cards for one term. Its methods include unsaved edits in `comments`.
@@ -171,6 +179,7 @@ class CardSheet:
     Attributes:
         subjects: The courses that the students take, by ID, in the order of their titles.
         warning: What the tutor group's own attendance leaves out, and which grades conflict.
+        mark_changes: Covers the marks issued since the oldest card, if an open term's cards show class means.
     """
 
     school: str
@@ -182,6 +191,7 @@ class CardSheet:
     warning: str
     layout: CardLayout
     is_closed: bool
+    mark_changes: tuple[MarkChange, ...]
 
     def is_final(self, line: CardLine) -> bool:
         """Return whether a student's card stays as it is until a teacher corrects one of its grades."""
@@ -202,15 +212,14 @@ class CardSheet:
         text = replace(self._texts[line.student], comment=self.comment(line).cleaned().comment)
         if self.is_closed and line.card:
             return card_table.apply_corrections(line.card.content.text, text)
-        if line.card and line.is_visible and self.layout.style.shows_class_means:
+        if line.card and self.layout.style.shows_class_means:  # even if unreleased: it may be on paper
             new_grades = self._count_grades_since(line.card.row.timestamp)
             text = card_table.keep_class_means(line.card.content.text, text, new_grades)
         return text if self.layout.can_store_table else card_table.without_table(text)
 
     def _count_grades_since(self, time: int) -> Counter[int]:
-        """Return how many grades each course has issued after `time` (Unix ms)."""
-        cells = (entry for line in self.lines if line.can_sign for entry in line.cells.items())
-        return Counter(course_id for course_id, cell in cells if cell.issued_at > time)
+        """Return how many of each course's marks were added or changed after `time` (Unix ms)."""
+        return Counter(change.course_id for change in self.mark_changes if change.timestamp > time)
 
     @cached_property
     def _texts(self) -> dict[int, CardText]:
@@ -361,10 +370,46 @@ async def _has_conflict(session: Session, course: int, newest: RecordRow) -> boo
     """
     address = (newest.course, 0, newest.student, newest.slot)
     versions = await session.query(list_records, newest.type, 0, *address, history=True)
-    rows = await session.query(get_records, tuple(row.item for row in versions), course)
+    return find_replaced(await _read_versions(session, course, versions)) is not None
+
+
+async def _read_versions(
+    session: Session, group_id: int, versions: Sequence[RecordRow]
+) -> list[LoadedRecord[TermReport]]:
+    """Return those versions of reports that a tutor group's key decrypts."""
+    rows = await session.query(get_records, tuple(row.item for row in versions), group_id)
     reports = zip(rows, await decrypt_reports(session, rows), strict=True)
-    readable = [LoadedRecord(row, report) for row, report in reports if isinstance(report, TermReport)]
-    return find_replaced(readable) is not None
+    return [LoadedRecord(row, report) for row, report in reports if isinstance(report, TermReport)]
+
+
+async def _load_mark_changes(
+    session: Session, group_id: int, term: SchoolTerm, style: CardStyle, lines: Sequence[CardLine]
+) -> tuple[MarkChange, ...]:
+    """Load `CardSheet.mark_changes`. Issuing the same mark again, as with a new comment, is no change."""
+    oldest_card = min((line.card.row.timestamp for line in lines if line.card), default=None)
+    if oldest_card is None or not style.shows_class_means:
+        return ()
+    changes = []
+    for line in lines:
+        for course_id, cell in line.cells.items():
+            if line.can_sign and cell.issued_at > oldest_card:
+                address = (course_id, 0, line.student, term.id)
+                rows = await session.query(list_records, TermReport.TYPE, 0, *address, history=True)
+                versions = await _read_versions(session, group_id, rows)
+                changes.append(MarkChange(course_id, _last_mark_change(style, versions)))
+    return tuple(changes)
+
+
+def _last_mark_change(style: CardStyle, versions: Sequence[LoadedRecord[TermReport]]) -> int:
+    """Return when a report's numeric mark last changed (Unix ms), or 0 if it never had one."""
+    changed_at = 0
+    previous = None
+    for version in sorted(versions, key=lambda version: version.row.position):
+        value = card_table.report_mark(style, version.content).value
+        if value != previous:
+            changed_at = version.row.timestamp
+        previous = value
+    return changed_at
 
 
 def _describe_moves(lines: Sequence[CardLine]) -> str:
@@ -442,7 +487,10 @@ async def load_card_sheet(
     if closing_names := await load_closing_names(session, term, [course]):
         row = replace(row, content=replace(row.content, title=closing_names[course]))
     is_closed = term.id in await load_closed_terms(session)
-    return CardSheet(session.school, row, term, subjects, tuple(lines), comments, warning, layout, is_closed)
+    changes = () if is_closed else await _load_mark_changes(session, course, term, layout.style, lines)
+    return CardSheet(
+        session.school, row, term, subjects, tuple(lines), comments, warning, layout, is_closed, changes
+    )
 
 
 async def _load_class_attendance(

@@ -196,7 +196,11 @@ class CloseTermDialog(Dialog):
             "Its dates, issued grades and signed cards will stay as they are. Teachers can still correct a "
             "grade by giving a reason, and cards can still be signed. A closed term cannot be opened again."
         )
-        self.add(form_field(_("Term"), self._choice), label(text, wrap=True))
+        exceptions = _(
+            "Two kinds of total still follow later grades and settings: those of courses that issue no term "
+            "grades, and a year's total that is not weighted by term."
+        )
+        self.add(form_field(_("Term"), self._choice), label(text, wrap=True), label(exceptions, wrap=True))
         self.add_status(self._warning)
         self.on_submit = self._close_term
         self._start_check()
