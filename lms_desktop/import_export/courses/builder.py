@@ -48,6 +48,7 @@ from lms_desktop.import_export.courses.source_roles import (
 from lms_desktop.import_export.courses.splitting import batched, split_markdown
 from lms_desktop.import_export.courses.staff_only import STAFF_ONLY, staff_page, take_private
 from lms_desktop.import_export.courses.trees import is_blank
+from lms_desktop.import_export.courses.unmarked_solutions import note_unmarked_solutions
 from lms_desktop.import_export.questions.xml_tree import Element
 from lms_desktop.school import limits
 from lms_desktop.text.html_to_markdown import data_url_bytes, html_to_markdown, image_suffix, web_link
@@ -118,6 +119,7 @@ class _ModelBuilder:
                 self._file_entry(file)
         self._follow_links()
         files = sorted(self._file_entries.values(), key=lambda entry: (entry.draft_reason, entry.title))
+        source.notes += note_unmarked_solutions([*entries, *files])
         ordered = [
             *source.entries,
             *_with_section("unlisted", _("Other content"), source.unlisted),
