@@ -62,6 +62,11 @@ def main(arguments: Sequence[str]) -> int:
         ),
     )
     command.add_argument(
+        "--no-headings",
+        action="store_true",
+        help=_("read every row as a person; --column then takes numbers, as in 1=name"),
+    )
+    command.add_argument(
         "--remove-leavers",
         type=int,
         metavar="MAX",
@@ -218,7 +223,7 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
     tables = await importer.open_roster(options.file, session.school_locale.script)
     table = _choose_table(tables, options.sheet)
     columns = dict(options.column)
-    table = recall_headings(table, columns)
+    table = _number_columns(table) if options.no_headings else recall_headings(table, columns)
     unknown = columns.keys() - {heading.casefold() for heading in table.headings}
     if unknown:
         raise InvalidFileError(_("The roster has no column with this heading."), location=min(unknown))
@@ -239,6 +244,12 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
     if plan.needs_role:
         raise InvalidInputError(_("Some new people have no role in the file. Choose one with --role."))
     return plan
+
+
+def _number_columns(table: RosterTable) -> RosterTable:
+    """Return a table in which every row is a person, and the headings are "1", "2" and so on."""
+    table = table.with_headings(False)
+    return replace(table, headings=tuple(str(index + 1) for index in range(len(table.headings))))
 
 
 def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTable:

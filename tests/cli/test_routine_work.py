@@ -487,3 +487,10 @@ def test_an_erased_person_is_not_added_again_from_a_roster(shell: Shell) -> None
     assert len(shell.run(f"{IMPORT} --erasures-checked")["new"]) == 3
     Path("roster.csv").write_text(ROSTER + "dev,Dev Patel,student,7A\n", "utf-8")
     assert shell.run(IMPORT)["new"] == ["dev"]
+
+
+def test_a_roster_without_headings_has_numbered_columns(shell: Shell) -> None:
+    Path("roster.csv").write_text("Ine,Last\nBo,Chan\n")
+    shell.run(f"{IMPORT} --role student --no-headings --column 1=first_name --column 2=last_name")
+    accounts = asyncio.run(people.list_accounts(shell.room.admin))
+    assert {"Ine Last", "Bo Chan"} <= {account.name for account in accounts}

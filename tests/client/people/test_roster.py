@@ -586,3 +586,13 @@ def test_regrouping_asks_before_a_name_alone_moves_a_student(row: str, is_asked:
     plan = plan_import(table, RosterOptions(Role.STUDENT, regroups=True), CLUSTER, [john], year)
     assert bool(plan.unconfirmed) == is_asked
     assert (john in plan.existing) != is_asked
+
+
+@pytest.mark.parametrize(
+    ("row", "is_reported"),
+    [("John,,", True), ("John,,j@x.org", True), ("John,john,", False), ("John,john2,", False)],
+)
+def test_a_match_by_name_alone_is_reported(row: str, is_reported: bool) -> None:
+    john = _account(1, "John", "john")
+    plan = _plan(f"name,login,email,class\n{row},7A", john, cohorts=[CohortRow(1, "7A", (1,), ())])
+    assert any("by name alone: John." in warning for warning in plan.warnings) == is_reported

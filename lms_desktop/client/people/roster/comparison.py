@@ -223,7 +223,27 @@ def plan_import(
     if year.has_started:
         plan.replaced_classes = _find_replaced_classes(plan, entries, year.cohorts, accounts)
     plan.warnings = list(_find_warnings(table, plan.new, has_classes=bool(covered)))
+    plan.warnings += _warn_of_namesakes(matcher, entries, matches)
     return plan
+
+
+def _warn_of_namesakes(
+    matcher: AccountMatcher, entries: Sequence[RosterEntry], matches: Mapping[int, AccountRow]
+) -> list[str]:
+    """Report the rows that were matched by name without asking.
+
+    A newcomer who replaces a namesake in the same class looks exactly like an unchanged row.
+    """
+    names = []
+    for entry in entries:
+        account = matches.get(entry.line)
+        if account and matcher.is_certain(entry, account) and not matcher.shares_identifier(entry, account):
+            names.append(entry.name)
+    text = _(
+        "Matched to existing accounts by name alone: {names}. If a row is a new person with the same name, "
+        "give it an unused username."
+    )
+    return [text.format(names=summarize_names(names, shown=_NAMES_SHOWN))] if names else []
 
 
 def _find_warnings(table: RosterTable, new: Sequence[Newcomer], *, has_classes: bool) -> Iterator[str]:

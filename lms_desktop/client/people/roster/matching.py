@@ -162,6 +162,10 @@ class AccountMatcher:
         # During the year, someone whom the file moves between two of its classes is the same student.
         return self._year.has_started and not classes.isdisjoint(self._covered)
 
+    def shares_identifier(self, entry: RosterEntry, account: AccountRow) -> bool:
+        """Return whether a row has an account's username, ID or email address, and not just its name."""
+        return any(account in find(entry) for find in (self._by_username, self._by_id, self._by_email))
+
     def is_username_taken(self, entry: RosterEntry) -> bool:
         """Return whether any account has the entry's username."""
         return bool(self._username_owners(entry))
