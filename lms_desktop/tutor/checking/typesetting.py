@@ -3,7 +3,7 @@
 from lms_desktop.assessment.algebra.expressions import Expression
 from lms_desktop.locales import Locale
 from lms_desktop.tutor.checking.notation import Notation, parse_side
-from lms_desktop.tutor.checking.reading import Equality
+from lms_desktop.tutor.checking.reading import Equality, Side, SymbolKind
 
 
 def typeset(equality: Equality, notation: Notation, locale: Locale) -> str:
@@ -14,12 +14,20 @@ def typeset(equality: Equality, notation: Notation, locale: Locale) -> str:
         values = []
         for sign in signs:
             expression = parse_side(side.with_sign(sign), notation)
-            if expression is None or side.is_cut:
+            if expression is None or side.is_cut or _may_split_unit(side):
                 return ""
             values.append(_tex(expression))
         sides.append(r";\ ".join(values))
     tex = (r" \approx " if equality.is_approximate else " = ").join(sides)
     return tex.replace(".", "{,}") if locale.decimal == "," else tex
+
+
+def _may_split_unit(side: Side) -> bool:
+    """Return whether a variable may really be the rest of a unit, like the m of "880 kg·m/s"."""
+    return any(
+        number.unit and operator.text in "·⋅*×/" and letter.kind is SymbolKind.VARIABLE
+        for number, operator, letter in zip(side.symbols, side.symbols[1:], side.symbols[2:], strict=False)
+    )
 
 
 def _tex(expression: Expression) -> str:

@@ -147,3 +147,10 @@ def test_withheld_algebra_has_no_verdicts() -> None:
 def test_unread_line_is_not_taken_for_markup() -> None:
     table = tabulate_lines(review_work("|x| = 2*y*3 | follows").lines)
     assert "<td>|x| = 2*y*3 | follows</td>" in markdown_to_html(table, is_message=True)
+
+
+@pytest.mark.parametrize("result", ["880 kg·m/s", "880 kg*m/s", "880 N·s", "880 kg · m/s", "880 kg·m·s⁻¹"])
+@pytest.mark.parametrize("start", ["110 * 8", "p = 110 kg * 8 m/s"])
+def test_part_of_a_unit_is_never_typeset_without_the_rest(start: str, result: str) -> None:
+    work = f"{start} = {result}"
+    assert review_work(work).lines == [CheckedLine(1, LineVerdict.NOT_CHECKED, work, is_tex=False)]
