@@ -1,8 +1,10 @@
 """A school year of three terms."""
 
+from collections.abc import Sequence
 from datetime import date, timedelta
 
 from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.courses.years import suggest_year_after, years_named_by
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.deadlines import to_local
@@ -30,3 +32,9 @@ async def save_old_override(
 ) -> None:
     """Save a draft in the gradebook's column for a term's override, as release 0.2.0 did."""
     await save_record(staff, TermOverride(percent), course=course_id, student=student, slot=term_id)
+
+
+def suggest_next_year(terms: Sequence[SchoolTerm]) -> list[SchoolTerm]:
+    """Repeat the last school year of `terms`, which are in date order, a year later."""
+    _year, following = suggest_year_after(years_named_by(terms)[-1], terms)
+    return following

@@ -11,7 +11,6 @@ from lms_desktop.client.courses.years import (
     needs_year_setup,
     new_period_id,
     save_calendar,
-    suggest_year_after,
     terms_of,
     years_named_by,
 )
@@ -49,12 +48,6 @@ def suggest_next_term(terms: Sequence[SchoolTerm], today: date) -> SchoolTerm:
         year = name_year(today, today + 3 * SUGGESTED_LENGTH)
     name = _("Term {number}").format(number=sum(term.year == year for term in terms) + 1)
     return new_term(year, name, first, first + SUGGESTED_LENGTH - timedelta(days=1))
-
-
-def suggest_next_year(terms: Sequence[SchoolTerm]) -> list[SchoolTerm]:
-    """Repeat the last school year of `terms`, which are in date order, a year later."""
-    _year, following = suggest_year_after(years_named_by(terms)[-1], terms)
-    return following
 
 
 async def save_terms(

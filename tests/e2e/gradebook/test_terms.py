@@ -12,7 +12,7 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
-from lms_desktop.client.courses.terms import load_terms, save_terms, suggest_next_year
+from lms_desktop.client.courses.terms import load_terms, save_terms
 from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidInputError
@@ -36,7 +36,7 @@ from tests.support.course_imports import import_new
 from tests.support.gradebook import add_column, load, paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.terms import define_terms, save_old_override
+from tests.support.terms import define_terms, save_old_override, suggest_next_year
 
 
 async def term_totals(room: Classroom, session: Session | None = None) -> list[int | None]:

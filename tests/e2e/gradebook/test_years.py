@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.courses.terms import new_term, save_terms, suggest_next_year
+from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.courses.years import finish_year, load_years, set_course_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import editing
@@ -20,7 +20,7 @@ from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.support.gradebook import release
-from tests.support.terms import define_terms, three_terms
+from tests.support.terms import define_terms, suggest_next_year, three_terms
 
 
 async def add_course(room: Classroom, title: str, *work: tuple[int, int, int]) -> int:
