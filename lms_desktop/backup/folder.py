@@ -160,10 +160,11 @@ def read_index(path: Path) -> BackupIndex:
     """
     try:
         with filesystem.retry_if_locked(path.open, "rb") as file:
-            raw = file.read(layout.MAX_INDEX_BYTES + 1)
+            size = path.stat().st_size  # `read` allocates as much as it is asked for.
+            raw = file.read(min(size, layout.MAX_LARGE_INDEX_BYTES) + 1)
     except OSError as error:
         raise unavailable_error(path, error) from error
-    if len(raw) > layout.MAX_INDEX_BYTES:
+    if len(raw) > layout.MAX_LARGE_INDEX_BYTES:
         raise CorruptBackupError(translatable("The backup index is too large"), location=str(path))
     try:
         return layout.decode_index(raw)

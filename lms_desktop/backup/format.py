@@ -45,10 +45,15 @@ from lms_desktop.wire import Count, Hash, Number, Record, WireError, decode, enc
 
 MAGIC: Final = b"LMS backup "
 VERSION: Final = b"2"
-"""The format that is written. Format 1 predates the first release."""
+"""The format that is normally written. Format 1 predates the first release."""
+LARGE_VERSION: Final = b"3"
+"""The format of a backup with more than `MAX_PARTS` parts. Only the index differs."""
 ID_BYTES: Final = 16
 MAX_INDEX_BYTES: Final = 128 << 20
-"""The largest backup index, which is enough to list 1.5 million parts."""
+"""The largest index in format 2, which is enough to list `MAX_PARTS` parts."""
+MAX_PARTS: Final = 1_500_000
+MAX_LARGE_INDEX_BYTES: Final = 512 << 20
+"""The largest index in any format, which is enough to list 7 million parts."""
 MAX_CONTENT_BYTES: Final = 8 << 20
 """The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
 PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + AEAD_OVERHEAD
@@ -132,6 +137,16 @@ class BackupIndex(SignedRecord):
     parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_INDEX_BYTES // 64)]
 
 
+class LargeBackupIndex(BackupIndex):
+    """The index of format 3. Releases before 0.3.0 cannot read it."""
+
+    SINCE = 3
+    TAG = domain_tag("large-backup")
+    MAX_BYTES = MAX_LARGE_INDEX_BYTES - 1024  # leaves room for the first line
+
+    parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_LARGE_INDEX_BYTES // 64)]
+
+
 class BackedUpEntry(Record):
     """A log entry without its index and head. `timestamp` is in UTC milliseconds."""
 
@@ -150,7 +165,7 @@ class BackedUpEntries(Record):
 
 # --- Indexes ---
 
-_INDEX_TYPES: Final = {2: BackupIndex}
+_INDEX_TYPES: Final[dict[int, type[BackupIndex]]] = {2: BackupIndex, 3: LargeBackupIndex}
 """The reader of each format that was ever released. Never remove one."""
 _FIRST_LINE: Final = re.compile(MAGIC + rb"(\d{1,9})(?: ([!-~]{1,64}))?\n")
 """Matches the first line of an index: the format number, and the release that wrote it.
@@ -166,10 +181,9 @@ def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: Signing
     Raises:
         WireError: There are too many parts.
     """
-    return (
-        b"%s%s %s\n" % (MAGIC, VERSION, header.program.encode())
-        + BackupIndex(header, tuple(parts)).sign(b"", key).raw
-    )
+    version = VERSION if len(parts) <= MAX_PARTS else LARGE_VERSION
+    signed = _INDEX_TYPES[int(version)](header, tuple(parts)).sign(b"", key).raw
+    return b"%s%s %s\n" % (MAGIC, version, header.program.encode()) + signed
 
 
 def decode_index(raw: bytes) -> BackupIndex:

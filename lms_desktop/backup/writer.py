@@ -145,10 +145,16 @@ class _Writer:
         header = self._source.header
         counts = replace(header.counts, missing=self._source.missing + self._incomplete_blobs)
         header = replace(header, counts=counts)
-        path = self._destination.commit(self._sign_index(header))
+        new_bytes = sum(part.size for part in self._new)
+        # Signing and committing each decode the index again. A million parts take hundreds of megabytes.
+        self._new.clear()
+        self._reusable.clear()
+        raw_index = self._sign_index(header)
+        self._parts.clear()
+        path = self._destination.commit(raw_index)
         filesystem.remove(self._journal, missing_ok=True)
         self._progress(self._total, self._total)
-        return WrittenBackup(path, header, sum(part.size for part in self._new))
+        return WrittenBackup(path, header, new_bytes)
 
     # --- Planning ---
 
@@ -156,13 +162,15 @@ class _Writer:
         """Collect the parts in trusted indexes and in the journal of an interrupted backup."""
         for raw in self._destination.read_indexes():
             with contextlib.suppress(BackupError):  # The parts of an unusable backup are written again.
-                index = layout.decode_index(raw)
-                if self._source.trusts(index.header.machine_public):
-                    self._reusable |= {part.name: part for part in index.parts}
+                self._add_reusable_parts(layout.decode_index(raw))
         with contextlib.suppress(FileNotFoundError, ValueError, WireError):  # the last line may be truncated
             for line in filesystem.read(self._journal).decode("ascii").splitlines():
                 part = decode(BackupPart, bytes.fromhex(line))
                 self._reusable[part.name] = part
+
+    def _add_reusable_parts(self, index: layout.BackupIndex) -> None:
+        if self._source.trusts(index.header.machine_public):
+            self._reusable.update((part.name, part) for part in index.parts)
 
     def _check_space(self) -> None:
         """Estimate the work, and fail before writing anything if it will not fit."""

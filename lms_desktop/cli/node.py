@@ -71,7 +71,7 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         default=DEFAULT_QUOTA_BYTES,
         dest="quota_bytes",
         metavar="GB",
-        help=f"disk space for submissions and course files (default: {DEFAULT_QUOTA_BYTES // 10**9})",
+        help="disk space for submissions and course files (default: no limit)",
     )
     parser.add_argument(
         "--laptop",

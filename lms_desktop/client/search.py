@@ -81,16 +81,24 @@ class SearchResult:
 
 
 async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
-    """Load, decrypt and index everything that the user may search, up to `MAX_INDEX_ENTRIES`."""
+    """Load, decrypt and index everything that the user may search.
+
+    Once there are `MAX_INDEX_ENTRIES` entries of course content, further courses are found only by their
+    titles. Archived courses come last, the newest year first.
+    """
     statuses = await session.query(
         list_student_statuses, session.person.number, await load_accommodations(session)
     )
     unlisted = {status.assignment for status in statuses if not status.is_listed}
     entries: list[SearchEntry] = []
     people: list[SearchEntry] = []
-    for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
-        entries += await _content_entries(session, course, unlisted)
-        entries += await _message_entries(session, course)
+    courses = await list_courses(session, archived=True)
+    for course in sorted(courses, key=lambda course: (course.archived, -course.year_start)):
+        title = course.content.title
+        entries.append(_entry(SearchKind.COURSE, course.course, course, title, course.content.code))
+        if len(entries) < MAX_INDEX_ENTRIES:
+            entries += await _content_entries(session, course, unlisted)
+            entries += await _message_entries(session, course)
         people += await _people_entries(session, course)
     entries += _merge_students(people)
     if session.person.role is Role.ADMINISTRATOR:
@@ -101,7 +109,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
     if session.person.role is Role.STUDENT:
         entries += await _own_question_entries(session)
     entries += await _announcement_entries(session)
-    return await asyncio.to_thread(index_entries, entries[:MAX_INDEX_ENTRIES])
+    return await asyncio.to_thread(index_entries, entries)
 
 
 def index_entries(entries: Sequence[SearchEntry]) -> tuple[IndexedEntry, ...]:
@@ -164,9 +172,9 @@ def _entry(kind: SearchKind, number: int, course: CourseRow, title: str, text: s
 
 
 async def _content_entries(session: Session, course: CourseRow, unlisted: set[int]) -> list[SearchEntry]:
-    """Return a course, its assignments and its materials. Students get no archived or `unlisted` ones."""
+    """Return a course's assignments and materials. Students get no archived or `unlisted` ones."""
     sees_everything = course.is_staff or session.person.role is not Role.STUDENT
-    entries = [_entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)]
+    entries = []
     for row in await session.query(list_assignments, course.course):
         if sees_everything or not (row.archived or row.assignment in unlisted):
             kind = SearchKind.DISCUSSION if row.content.kind.has_posts else SearchKind.ASSIGNMENT

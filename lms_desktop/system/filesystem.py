@@ -11,10 +11,10 @@ import stat
 import sys
 import time
 import zlib
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, ParamSpec, TypeVar
+from typing import IO, BinaryIO, ParamSpec, TypeVar
 
 RETRY_TIMEOUT_S = 1.0
 """Matches SQLite's retry period on Windows (`winIoerrRetry`)."""
@@ -97,13 +97,20 @@ def write_atomically(path: Path, data: bytes, mode: int = 0o600, *, durable: boo
         mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
         durable: If False, nothing is synced, so a power cut may lose or empty the file.
     """
+    with open_atomically(path, mode, durable=durable) as file:
+        file.write(data)
+
+
+@contextmanager
+def open_atomically(path: Path, mode: int = 0o600, *, durable: bool = True) -> Iterator[BinaryIO]:
+    """Open a temporary file that replaces `path` if the block succeeds. See `write_atomically`."""
     # The temporary name is short, because `path` may be at the length limit. It is not random, so that
     # crashes leave at most one such file.
     temp_path = path.with_name(f".lms-{zlib.crc32(os.fsencode(path.name)):08x}.new")
     remove(temp_path, missing_ok=True)
     try:
         with open(temp_path, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
-            file.write(data)
+            yield file
             if durable:
                 fsync(file)
         if mode & ~temp_path.stat().st_mode:  # Undo the umask. FAT refuses even a needless chmod.

@@ -379,7 +379,7 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
     school = source_with_files()
     written = back_up(tmp_path, school)
     newer = written.path.with_name("backup-20990101T000000Z-00000000.list")
-    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 2", b"LMS backup 3", 1))
+    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 2", b"LMS backup 4", 1))
     stray = next(iter(parts_in(tmp_path))).with_name("ab" * 32)
     stray.write_bytes(b"a part of the newer one")
     school.next_day()

@@ -81,7 +81,7 @@ def test_trailing_bytes_are_rejected() -> None:
         layout.decode_index(encoded_index() + b"\0")
 
 
-@pytest.mark.parametrize(("version", "word"), [(b"3", "newer"), (b"1", "older"), (b"17", "newer")])
+@pytest.mark.parametrize(("version", "word"), [(b"4", "newer"), (b"1", "older"), (b"17", "newer")])
 def test_other_format_version_is_reported(version: bytes, word: str) -> None:
     with pytest.raises(UnsupportedBackupFormatError, match=word):
         layout.decode_index(encoded_index().replace(b"LMS backup 2", b"LMS backup " + version, 1))

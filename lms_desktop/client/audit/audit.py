@@ -1,6 +1,6 @@
 """Page through and export the audit log of accepted and rejected commands."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files import csv_export
+from lms_desktop.client.files.printouts import write_stream
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommand
@@ -19,7 +20,7 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode
 
 PAGE_SIZE = 200
-MAX_EXPORT_ROWS = 200_000
+EXPORT_PAGE_SIZE = 999
 DAY_MS = 86_400_000
 
 
@@ -65,35 +66,44 @@ async def fetch_page(
     return AuditLogPage(entries, entries[-1].position if len(rows) > limit else None)
 
 
-async def export_csv(session: Session, criteria: AuditFilter, *, destination: Path) -> Path:
-    """Write up to `MAX_EXPORT_ROWS` matching entries to a CSV file and return its path.
+async def export_csv(
+    session: Session,
+    criteria: AuditFilter,
+    *,
+    destination: Path,
+    on_progress: Callable[[int], None] = lambda _count: None,
+) -> Path:
+    """Write all matching entries to a CSV file, newest first, and return its path.
+
+    Args:
+        on_progress: Is given the number of entries written so far.
 
     Raises:
         FileWriteError: The file cannot be written.
     """
-    rows = [
-        (
-            entry.position,
-            csv_export.format_iso_time(entry.timestamp, session.zone),
-            entry.author_label,
-            entry.message,
-            _("rejected") if entry.is_rejected else "",
-        )
-        async for entry in _iter_entries(session, criteria)
-    ]
-    headings = (_("Entry"), _("Time"), _("User"), _("Activity"), _("Rejected"))
-    return await csv_export.save_csv(destination, headings, rows)
+
+    async def blocks() -> AsyncIterator[bytes]:
+        yield csv_export.encode_csv((_("Entry"), _("Time"), _("User"), _("Activity"), _("Rejected")), ())
+        before: int | None = MAX_NUMBER
+        count = 0
+        while before is not None:
+            page = await fetch_page(session, criteria, before=before, limit=EXPORT_PAGE_SIZE)
+            yield csv_export.encode_rows(_csv_row(entry, session.zone) for entry in page.entries)
+            before = page.next_cursor
+            count += len(page.entries)
+            on_progress(count)
+
+    return await write_stream(destination, blocks())
 
 
-async def _iter_entries(session: Session, criteria: AuditFilter) -> AsyncIterator[AuditRow]:
-    before: int | None = MAX_NUMBER
-    remaining = MAX_EXPORT_ROWS
-    while before is not None and remaining > 0:
-        page = await fetch_page(session, criteria, before=before, limit=min(999, remaining))
-        for entry in page.entries:
-            yield entry
-        before = page.next_cursor
-        remaining = remaining - len(page.entries)
+def _csv_row(entry: AuditRow, zone: str) -> tuple[csv_export.Cell, ...]:
+    return (
+        entry.position,
+        csv_export.format_iso_time(entry.timestamp, zone),
+        entry.author_label,
+        entry.message,
+        _("rejected") if entry.is_rejected else "",
+    )
 
 
 async def _add_command_details(session: Session, row: AuditRow) -> AuditRow:

@@ -7,6 +7,7 @@ because a spreadsheet that splits there ignores the quotes.
 """
 
 import asyncio
+import codecs
 import csv
 import io
 import re
@@ -31,14 +32,18 @@ def encode_csv(headings: Sequence[str], rows: Iterable[Sequence[Cell]], *, separ
     Args:
         separator: The decimal separator used in the cells, if not that of the user's language.
     """
+    return codecs.BOM_UTF8 + encode_rows([headings, *rows], separator=separator)
+
+
+def encode_rows(rows: Iterable[Sequence[Cell]], *, separator: str = "") -> bytes:
+    """Return further rows for a file that `encode_csv` began."""
     text = io.StringIO(newline="")
     delimiter = ";" if (separator or decimal_separator()) == "," else ","
     # Quote everything, in case the spreadsheet splits on both commas and semicolons.
     writer = csv.writer(text, delimiter=delimiter, lineterminator="\r\n", quoting=csv.QUOTE_ALL)
     formula = re.compile(_cell_start_pattern(delimiter) + _FORMULA_START)
-    writer.writerow([_escape_formula(heading, formula) for heading in headings])
     writer.writerows([_escape_formula(cell, formula) for cell in row] for row in rows)
-    return b"\xef\xbb\xbf" + text.getvalue().encode("utf-8")
+    return text.getvalue().encode("utf-8")
 
 
 def parse_exported_csv(text: str) -> list[list[str]]:

@@ -5,7 +5,8 @@ Input is escaped. Each function that makes a PDF raises like `page_blocks.typese
 
 import asyncio
 import io
-from collections.abc import Sequence
+from collections.abc import AsyncIterable, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from itertools import groupby
 from pathlib import Path
@@ -278,12 +279,30 @@ def write_file(destination: Path, data: bytes) -> Path:
         destination.parent.mkdir(parents=True, exist_ok=True)
         filesystem.write_atomically(destination, data)
     except OSError as error:
-        raise FileWriteError(
-            _("The file could not be saved: {strerror}.").format(strerror=error.strerror or error),
-            location=str(destination),
-            hint=_("Choose another folder or free up disk space."),
-        ) from error
+        raise _write_error(destination, error) from error
     return destination
+
+
+async def write_stream(destination: Path, blocks: AsyncIterable[bytes]) -> Path:
+    """Like `write_file`, with one block in memory at a time. Cancelling leaves any existing file as it is."""
+    try:
+        await asyncio.to_thread(destination.parent.mkdir, parents=True, exist_ok=True)
+        with ExitStack() as stack:
+            file = await asyncio.to_thread(stack.enter_context, filesystem.open_atomically(destination))
+            async for block in blocks:
+                await asyncio.to_thread(file.write, block)
+            await asyncio.to_thread(stack.pop_all().close)
+    except OSError as error:
+        raise _write_error(destination, error) from error
+    return destination
+
+
+def _write_error(destination: Path, error: OSError) -> FileWriteError:
+    return FileWriteError(
+        _("The file could not be saved: {strerror}.").format(strerror=error.strerror or error),
+        location=str(destination),
+        hint=_("Choose another folder or free up disk space."),
+    )
 
 
 def safe_file_name(name: str, *, fallback: str) -> str:

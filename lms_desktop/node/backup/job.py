@@ -18,6 +18,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
+import psutil
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
@@ -27,7 +28,9 @@ from lms_desktop.system.subprocesses import (
 )
 
 STALL_TIMEOUT_S = 120.0
-"""A subprocess that is silent for this long is assumed to be stuck on the disk or share."""
+"""A subprocess that is silent and idle for this long is assumed to be stuck on the disk or share."""
+MIN_BUSY_CPU_S = 0.1
+"""The CPU time that counts as a sign of life. Listing years of files takes minutes, without any output."""
 POLL_INTERVAL_S = 0.1
 
 
@@ -47,7 +50,8 @@ class BackupJob:
     ) -> None:
         self.subcommand = subcommand
         self.done = self.total = 0
-        self._last_output_at = time.monotonic()
+        self._last_active_at = time.monotonic()
+        self._cpu_s = 0.0
         self._result: Any = None
         self._error: tuple[str, Text] | None = None
         self._cancelled = False
@@ -68,7 +72,8 @@ class BackupJob:
             while self._reader.is_alive():
                 if self._cancelled:
                     raise BackupJobError("backup_cancelled", translatable("The operation was cancelled"))
-                if time.monotonic() - self._last_output_at > stall_timeout_s:
+                self._note_cpu_use()
+                if time.monotonic() - self._last_active_at > stall_timeout_s:
                     raise BackupJobError(
                         "backup_stalled",
                         translatable(
@@ -99,6 +104,14 @@ class BackupJob:
         """Request cancellation. The next backup reuses the parts already written."""
         self._cancelled = True
 
+    def _note_cpu_use(self) -> None:
+        with contextlib.suppress(psutil.Error):
+            times = psutil.Process(self._process.pid).cpu_times()
+            cpu_s = times.user + times.system
+            if cpu_s >= self._cpu_s + MIN_BUSY_CPU_S:
+                self._cpu_s = cpu_s
+                self._last_active_at = time.monotonic()
+
     def _kill(self) -> None:
         """Kill the subprocess without waiting, since one blocked on a share may never exit."""
         if self._process.poll() is None and self._reader.is_alive():
@@ -112,7 +125,7 @@ class BackupJob:
         assert stream is not None
         with stream:
             for line in stream:
-                self._last_output_at = time.monotonic()
+                self._last_active_at = time.monotonic()
                 with contextlib.suppress(ValueError, KeyError, TypeError):
                     self._handle_message(json.loads(line))
         self._process.wait()

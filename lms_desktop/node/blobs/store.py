@@ -33,7 +33,8 @@ from lms_desktop.trust.primitives import HASH_BYTES
 from lms_desktop.wire import WireError
 
 GC_GRACE_PERIOD_S = 30 * 86400
-DEFAULT_QUOTA_BYTES = 200 * 10**9
+DEFAULT_QUOTA_BYTES = 1 << 62
+"""By default, only the disk limits the store."""
 DEFAULT_RESERVE_BYTES = 500 * 10**6
 ESSENTIAL_RESERVE_SHARE = 0.2
 """The fraction of the disk reserve that large chunks of users' work must leave free.

@@ -17,6 +17,9 @@ from lms_desktop.wire import WireError, encode
 
 CHUNK_BYTES: Final = 256 << 10
 """A chunk ends with the first row that takes it past this size."""
+SMALL_CHUNKS: Final = 4096
+LARGE_CHUNK_BYTES: Final = 1 << 20
+"""The size of the chunks after the first `SMALL_CHUNKS`, so that a manifest's 16,384 chunks hold 14 GB."""
 _CHUNK_TAG: Final = domain_tag("snapshot-chunk")
 _SCHEMA_TAG: Final = domain_tag("snapshot-schema")
 
@@ -34,12 +37,14 @@ def hash_schema(db: sqlite3.Connection) -> bytes:
 def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
     """Yield the rows of every table that is derived from the log. Call this in a read transaction."""
     pack = msgpack.Packer().pack
+    full_chunks = 0
     for table in tables.table_names(db):
         name = pack(table)
         chunk = bytearray()
         for row in db.execute(_select_all(db, table)):
             chunk += pack(row)
-            if len(chunk) >= CHUNK_BYTES:
+            if len(chunk) >= (CHUNK_BYTES if full_chunks < SMALL_CHUNKS else LARGE_CHUNK_BYTES):
+                full_chunks += 1
                 yield name + chunk
                 chunk.clear()
         if chunk:

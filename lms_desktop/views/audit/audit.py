@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 from PySide6.QtWidgets import QLineEdit
+from shiboken6 import isValid
 
 from lms_desktop.client.audit import audit as api
 from lms_desktop.client.formatting import format_datetime, format_exact_time, now_ms
 from lms_desktop.client.people import people as people_api
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.school.audit.audit import AuditFilter, AuditRow
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.outcomes import Changes
@@ -95,9 +97,13 @@ class AuditPage(Page):
         self.export = button(
             _("Export C&SV ..."), "audit.export", icon_name="download", on_click=self._choose_export_path
         )
+        self._export_task: asyncio.Task[object] | None = None
+        self._exported = label("", "muted")
+        self.cancel_export = button(_("Cancel"), "audit.cancel_export", on_click=self._cancel_export)
+        self.cancel_export.hide()
         content = wrap_layout(
             vbox(
-                hbox(label(_("Audit log"), "display"), None, self.export),
+                hbox(label(_("Audit log"), "display"), None, self._exported, self.cancel_export, self.export),
                 hbox(self.person, self.category, self.period, None),
                 self.table,
                 self._problem,
@@ -196,6 +202,22 @@ class AuditPage(Page):
         """Export all matching entries, not only the current page, to `path` in the background."""
         self.tasks.start(self._save(path), busy=self.export)
 
+    def _cancel_export(self) -> None:
+        if self._export_task is not None:
+            self._export_task.cancel()
+
+    def _show_export_progress(self, count: int) -> None:
+        self._exported.setText(_("Entries exported: {count}").format(count=format_integer(count)))
+
     async def _save(self, path: Path) -> None:
-        written = await api.export_csv(self.session, self.criteria, destination=path)
+        self._export_task = asyncio.current_task()
+        self.cancel_export.show()
+        try:
+            written = await api.export_csv(
+                self.session, self.criteria, destination=path, on_progress=self._show_export_progress
+            )
+        finally:
+            if isValid(self):
+                self.cancel_export.hide()
+                self._exported.clear()
         self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))

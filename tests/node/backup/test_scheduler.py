@@ -137,6 +137,14 @@ def test_stalled_job_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     assert caught.value.code == "backup_stalled"
 
 
+@pytest.mark.integration
+@pytest.mark.skipif(sys.platform == "win32", reason="a virtual environment's Python runs in a child process")
+def test_silent_job_that_is_computing_has_not_stalled(monkeypatch: pytest.MonkeyPatch) -> None:
+    busy = "import time\nend = time.monotonic() + 4\nwhile time.monotonic() < end: pass\n"
+    stub_subprocess(monkeypatch, busy + """print('{"result": 7}')""")
+    assert asyncio.run(BackupJob("backup", []).run(stall_timeout_s=3)) == 7
+
+
 def make_scheduler(
     folder: Path, now: int, alarms: AlarmRegistry | None = None, *, is_removed: bool = False
 ) -> BackupScheduler:
