@@ -33,7 +33,7 @@ OTHER_TABLES = {
         items records linked_blobs record_parts submissions submission_status grades grade_files overrides
         attempts threads posts exchanges topic_posts topic_versions""",
     "Exported through the audit log": """
-        audit rejections invitations erased erasure_marks script_withdrawals""",
+        audit rejections invitations erased erasure_marks script_withdrawals rewrap_requests""",
     "Reported if a page is in no script": "page_placements",
     "Keys": """
         principals person_keys item_recipients key_generations staff_wrapped_keys topic_keys topic_key_holders

@@ -18,6 +18,7 @@ from lms_desktop.school.submissions.submission_status import (
     list_assignment_statuses,
     list_student_statuses,
 )
+from lms_desktop.school.years import CURRENT_COURSES
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,12 +54,12 @@ async def load_calendar(session: Session) -> list[CalendarEntry]:
     date.
     """
     user_id = session.person.number
-    accommodations = await load_accommodations(session)
-    statuses = await session.query(list_student_statuses, user_id, accommodations)
+    accommodations = await load_accommodations(session, CURRENT_COURSES)
+    statuses = await session.query(list_student_statuses, user_id, accommodations, scope=CURRENT_COURSES)
     own = {row.assignment: row for row in await open_grades(session, statuses, unsubmitted_only=True)}
     now = await session.now_ms()
     entries: list[CalendarEntry] = []
-    for course in await session.query(list_courses, user_id):
+    for course in await session.query(list_courses, user_id, scope=CURRENT_COURSES):
         if course.archived or not (course.teaches or course.is_student):
             continue
         due_dates = await _load_due_dates(session, course)

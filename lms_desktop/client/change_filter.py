@@ -1,11 +1,12 @@
 """Discard the change events that cannot affect what the signed-in user sees."""
 
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.years import load_past_courses
 from lms_desktop.client.session import Role, Session
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.changes import ChangeScope, ChangeSet
-from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.years import CURRENT_COURSES
 
 
 class ChangeFilter:
@@ -18,13 +19,16 @@ class ChangeFilter:
         self._session = session
         self._courses: set[int] | None = None
         self._version = 0
+        self.has_past_courses = False
 
     async def load_courses(self) -> list[CourseRow]:
-        """Return the user's courses, including archived ones, and filter by them from now on."""
+        """Return the user's current courses, and filter by them and the past ones from now on."""
         version = self._version
-        rows = await list_courses(self._session, archived=True)
+        rows = await self._session.query(list_courses, self._session.person.number, scope=CURRENT_COURSES)
+        past = {row.course for row in await load_past_courses(self._session)}
+        self.has_past_courses = bool(past)
         if version == self._version:
-            self._courses = {row.course for row in rows if row.teaches or row.is_student}
+            self._courses = past | {row.course for row in rows if row.teaches or row.is_student}
         return rows
 
     def select(self, event: Changed, open_course: int | None = None) -> ChangeSet:

@@ -20,7 +20,7 @@ from lms_desktop.client.statuses import load_to_do, open_grades
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
-from lms_desktop.school.courses.key_holders import CourseKeyRow, list_course_keys
+from lms_desktop.school.courses.key_holders import CourseKeyRow, list_unsettled_course_keys
 from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import has_passed
@@ -41,6 +41,7 @@ from lms_desktop.school.submissions.submission_status import (
     list_student_statuses,
 )
 from lms_desktop.school.submissions.work_status import GradeResult, WorkState
+from lms_desktop.school.years import CURRENT_COURSES
 
 MAX_UNANSWERED = 20
 MAX_UNREAD_MATERIALS = 5
@@ -141,12 +142,14 @@ async def load_student_overview(session: Session) -> StudentOverview:
     materials = await session.query(list_unread_materials, user_id)
     replies = await session.query(list_unread_replies, user_id)
     announcements = await list_recent_announcements(session)
-    rewraps = await list_pending_rewraps(session)
-    accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
-    statuses = await session.query(list_student_statuses, user_id, accommodations)
+    rewraps = await list_pending_rewraps(session, CURRENT_COURSES)
+    accommodations = await load_accommodations(
+        session, CURRENT_COURSES
+    )  # Last, because it may wait for key derivation.
+    statuses = await session.query(list_student_statuses, user_id, accommodations, scope=CURRENT_COURSES)
     return StudentOverview(
         await load_to_do(session, now, accommodations),
-        await session.query(list_graded_assignments, user_id, accommodations),
+        await session.query(list_graded_assignments, user_id, accommodations, scope=CURRENT_COURSES),
         materials,
         replies,
         await session.query(list_student_progress, user_id, accommodations),
@@ -154,7 +157,7 @@ async def load_student_overview(session: Session) -> StudentOverview:
         rewraps,
         _choose_practice(statuses, now),
         [status for status in statuses if _invites_posts(status, now)],
-        _colours(await session.query(list_courses, user_id)),
+        _colours(await session.query(list_courses, user_id, scope=CURRENT_COURSES)),
     )
 
 
@@ -162,11 +165,13 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     """Load the instructor's grading queue, unanswered questions and missing submissions."""
     user_id = session.person.number
     now = await session.now_ms()
-    courses = await session.query(list_courses, user_id)
+    courses = await session.query(list_courses, user_id, scope=CURRENT_COURSES)
     materials = await _list_unread_materials(session, courses)
     announcements = await list_recent_announcements(session)
     unanswered_count = (await load_counts(session)).unanswered
-    accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
+    accommodations = await load_accommodations(
+        session, CURRENT_COURSES
+    )  # Last, because it may wait for key derivation.
     classes = [row for row in courses if row.is_staff and row.is_listed and row.students and not row.archived]
     summaries = await session.query(list_grading_summaries, user_id, accommodations)
     return InstructorOverview(
@@ -220,7 +225,7 @@ async def load_access_overview(session: Session) -> AccessOverview:
     was_restored = await was_recently_restored(session)
     if not session.supports(KitRegister):  # The node may be too old for the next queries.
         return AccessOverview(was_restored=was_restored)
-    courses = await session.query(list_course_keys)
+    courses = await session.query(list_unsettled_course_keys)
     (kit,) = await session.query(get_kit)
     return AccessOverview(
         without_holder=[row for row in courses if not row.holders],

@@ -135,7 +135,10 @@ class OutdatedKeyError(CannotDecryptError):
     def __init__(self) -> None:
         super().__init__(
             _("You cannot open this because it was created before your passphrase was reset."),
-            hint=_("Ask your instructor to restore your access. Newer items are not affected."),
+            hint=_(
+                "Ask your instructor to restore your access. For a finished year, first open your grades of "
+                "that year. Newer items are not affected."
+            ),
         )
 
 

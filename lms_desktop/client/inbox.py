@@ -73,6 +73,7 @@ from lms_desktop.school.submissions.submissions import (
     list_student_submissions,
     list_submissions_by_id,
 )
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.latest_value import QUARANTINE_PREFIX
 
 INBOX_CHANGES = (
@@ -177,7 +178,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         ]
         announcements = overview.announcements
     else:
-        accommodations = await load_accommodations(session)
+        accommodations = await load_accommodations(session, CURRENT_COURSES)
         items = [
             *await _question_items(session),
             *await _topic_review_items(session),
@@ -209,7 +210,7 @@ async def reload_submission_items(
     session: Session, inbox: Sequence[InboxItem], assignments: Collection[int]
 ) -> tuple[InboxItem, ...]:
     """Update a staff member's inbox after students have submitted to these assignments."""
-    accommodations = await load_accommodations(session)
+    accommodations = await load_accommodations(session, CURRENT_COURSES)
     items = [
         item
         for item in inbox
@@ -419,7 +420,9 @@ async def _submission_conflict_items(session: Session) -> list[InboxItem]:
     """Return an item per assignment where the student's latest submission is not the current one."""
     since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
     versions: dict[int, list[SubmissionRow]] = {}
-    for row in await session.query(list_student_submissions, session.person.number, ()):
+    for row in await session.query(
+        list_student_submissions, session.person.number, (), scope=CURRENT_COURSES
+    ):
         versions.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in versions.items():

@@ -10,13 +10,12 @@ from enum import StrEnum
 
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses.announcements import list_own_announcements
-from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.assignments import list_assignments
-from lms_desktop.school.courses.courses import CourseRow, list_groups, list_members
+from lms_desktop.school.courses.courses import CourseRow, list_courses, list_groups, list_members
 from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.messages.threads import (
     ThreadRow,
@@ -26,6 +25,7 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.submissions.submission_status import list_student_statuses
+from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.text.folding import FoldedText, fold_text
 from lms_desktop.text.tex_text import replace_tex
 
@@ -80,19 +80,19 @@ class SearchResult:
     excerpt: str
 
 
-async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
-    """Load, decrypt and index everything that the user may search.
+async def build_index(session: Session, scope: CourseScope = CURRENT_COURSES) -> tuple[IndexedEntry, ...]:
+    """Load, decrypt and index everything that the user may search in `scope`.
 
     Once there are `MAX_INDEX_ENTRIES` entries of course content, further courses are found only by their
     titles. Archived courses come last, the newest year first.
     """
     statuses = await session.query(
-        list_student_statuses, session.person.number, await load_accommodations(session)
+        list_student_statuses, session.person.number, await load_accommodations(session, scope), scope=scope
     )
     unlisted = {status.assignment for status in statuses if not status.is_listed}
     entries: list[SearchEntry] = []
     people: list[SearchEntry] = []
-    courses = await list_courses(session, archived=True)
+    courses = await session.query(list_courses, session.person.number, scope=scope)
     for course in sorted(courses, key=lambda course: (course.archived, -course.year_start)):
         title = course.content.title
         entries.append(_entry(SearchKind.COURSE, course.course, course, title, course.content.code))
@@ -107,7 +107,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
                 SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.username, False)
             )
     if session.person.role is Role.STUDENT:
-        entries += await _own_question_entries(session)
+        entries += await _own_question_entries(session, scope)
     entries += await _announcement_entries(session)
     return await asyncio.to_thread(index_entries, entries)
 
@@ -246,8 +246,8 @@ async def _message_entries(session: Session, course: CourseRow) -> list[SearchEn
     return entries
 
 
-async def _own_question_entries(session: Session) -> list[SearchEntry]:
-    rows = await session.query(list_student_threads, session.person.number)
+async def _own_question_entries(session: Session, scope: CourseScope) -> list[SearchEntry]:
+    rows = await session.query(list_student_threads, session.person.number, scope=scope)
     decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, QuestionContent)
     return _question_entries(rows, decrypted, is_staff=False)
 

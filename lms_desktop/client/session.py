@@ -54,6 +54,7 @@ from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
 from lms_desktop.school.people.people import Role as Role
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import Command, CommandError, derive_record_id
+from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
@@ -400,9 +401,14 @@ class Session:
     # Reads
 
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
-        """Run a query registered in `school.queries` against the local ledger."""
+        """Run a query registered in `school.queries` against the local ledger.
+
+        Pass a `CourseScope` as the keyword ``scope``, which is dropped while the node may be too old for it.
+        """
         if self._is_access_check_due:
             await self.check_access()
+        if "scope" in kwargs and not self.supports(CourseScope):
+            del kwargs["scope"]
         rows = await self.link.query(query, *args, **kwargs)
         self.course_locales.update((row.course, row.locale) for row in rows if isinstance(row, CourseRow))
         return rows

@@ -36,6 +36,7 @@ from lms_desktop.school.discussions.moderation import TopicPostReport
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit, TopicRepliesSeen
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.grading.regrade_requests import RegradeRequest
+from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceRevoke
 from lms_desktop.school.home_access.gateway import (
     BlobUseRow,
@@ -81,6 +82,7 @@ COMMANDS: Final = frozenset(
         TopicPostReport,
         TopicRepliesSeen,
         RecordSeen,
+        RewrapRequest,
         OwnRecordSave,
     )
 )

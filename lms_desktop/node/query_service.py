@@ -11,7 +11,6 @@ import asyncio
 import sqlite3
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from types import GenericAlias
 from typing import Final, NamedTuple
 
 from msgspec import Raw
@@ -23,7 +22,7 @@ from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.queries import QUERIES, Query, Row
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.wire import decode, encode
+from lms_desktop.wire import encode
 
 PAGE_BYTES: Final = MAX_MESSAGE_BYTES - 1024
 MAX_CURSORS: Final = 8
@@ -120,7 +119,7 @@ class QueryService:
 
     def _read(self, query: Query, encoded_arguments: bytes) -> tuple[int, list[bytes]]:
         """Return the applied index and the encoded pages. Runs on the worker thread."""
-        arguments = decode(GenericAlias(tuple, query.arguments), encoded_arguments, limit=MAX_MESSAGE_BYTES)
+        arguments = query.decode_arguments(encoded_arguments)
         if self._db is None:
             uri = f"{self._host.storage.path.resolve().as_uri()}?mode=ro"
             self._db = sqlite3.connect(

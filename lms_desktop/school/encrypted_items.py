@@ -152,9 +152,10 @@ CREATE TABLE IF NOT EXISTS school_item_recipients (
     recipient INTEGER NOT NULL,
     key INTEGER NOT NULL,
     wrapped_key BLOB NOT NULL,
+    item_course INTEGER NOT NULL, -- so that one course's old keys are found without reading the others
     PRIMARY KEY (item, recipient)
 ) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients (recipient, key);
+CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients (recipient, item_course, key);
 """)
 
 ITEM_COLUMNS = (
@@ -192,12 +193,16 @@ def is_provisional_key(db: Database, course: int, generation: int) -> bool:
 
     Nothing may be encrypted for such a key, even after its rotation, because its author could have kept it.
     """
-    sql = """
-        SELECT 1 FROM school_courses c WHERE c.course = ? AND c.is_provisioned AND NOT EXISTS (
+    sql = f"SELECT 1 FROM school_courses c WHERE c.course = ? AND {provisional_key_sql('?')}"
+    return db.execute(sql, (course, generation)).fetchone() is not None
+
+
+def provisional_key_sql(generation: str) -> str:
+    """Return `is_provisional_key` as an SQL condition on the ``school_courses`` row aliased ``c``."""
+    return f"""(c.is_provisioned AND NOT EXISTS (
             SELECT 1 FROM school_key_generations g CROSS JOIN school_staff_wrapped_keys w
                 ON w.owner = g.owner AND w.generation = g.generation AND w.person = g.author
-            WHERE g.owner = c.course AND g.generation <= ?)"""
-    return db.execute(sql, (course, generation)).fetchone() is not None
+            WHERE g.owner = c.course AND g.generation <= {generation}))"""
 
 
 def validate_encrypted_item(
@@ -289,11 +294,12 @@ def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedK
     come afterwards.
     """
     # A single INSERT ... SELECT is slower, because SQLite copies the changed pages to a statement journal.
-    row = db.execute("SELECT staff_wrapped_key FROM school_items WHERE item = ?", (item,)).fetchone()
+    row = db.execute("SELECT staff_wrapped_key, course FROM school_items WHERE item = ?", (item,)).fetchone()
     if row is not None:
-        ciphertext = ERASED_CIPHERTEXT if row[0] == ERASED_CIPHERTEXT else wrapped_key.ciphertext
-        sql = "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?)"
-        db.execute(sql, (item, recipient, wrapped_key.key, ciphertext))
+        staff_key, course_id = row
+        ciphertext = ERASED_CIPHERTEXT if staff_key == ERASED_CIPHERTEXT else wrapped_key.ciphertext
+        sql = "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?, ?)"
+        db.execute(sql, (item, recipient, wrapped_key.key, ciphertext, course_id))
 
 
 def discard_item(db: Database, item: int) -> None:

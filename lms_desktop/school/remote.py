@@ -51,18 +51,30 @@ class Viewer:
         sql = "SELECT course FROM school_enrolments WHERE student = ? AND active"
         return frozenset(course for (course,) in self.db.execute(sql, (self.student,)))
 
+    def sees_assignment(self, assignment: int) -> bool:
+        """Return whether the work with this current or stable ID is assigned to them, submitted or graded."""
+        return assignment in self._running_assignments or assignment in self._archived_assignments
+
     @cached_property
-    def assignments(self) -> frozenset[int]:
-        """The current and stable IDs of work that is assigned to them, submitted by them or graded."""
+    def _running_assignments(self) -> frozenset[int]:
+        return self._select_assignments(is_course_archived=False)
+
+    @cached_property
+    def _archived_assignments(self) -> frozenset[int]:
+        return self._select_assignments(is_course_archived=True)
+
+    def _select_assignments(self, *, is_course_archived: bool) -> frozenset[int]:
         sql = """
             SELECT a.assignment, a.stable_id, e.active AND NOT a.archived, r.selected_only,
                 t.submission NOT NULL OR t.released NOT NULL
-            FROM school_enrolments e CROSS JOIN school_assignments a ON a.course = e.course
+            FROM school_enrolments e CROSS JOIN school_courses k ON k.course = e.course
+            CROSS JOIN school_assignments a ON a.course = e.course
             CROSS JOIN school_revisions r ON r.revision = a.revision
             LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
-            WHERE e.student = ?"""
+            WHERE e.student = ? AND k.archived = ?"""
+        rows = self.db.execute(sql, (self.student, is_course_archived))
         visible: set[int] = set()
-        for number, stable_id, is_listed, selected_only, has_work in self.db.execute(sql, (self.student,)):
+        for number, stable_id, is_listed, selected_only, has_work in rows:
             if has_work or (is_listed and (not selected_only or number in self.selected)):
                 visible.update((number, stable_id))
         return frozenset(visible)
@@ -74,7 +86,7 @@ class Viewer:
         Otherwise the student must be enrolled in the course. If both IDs are 0 or None, the item belongs to
         the whole school and is visible.
         """
-        return assignment in self.assignments if assignment else not course or course in self.courses
+        return self.sees_assignment(assignment) if assignment else not course or course in self.courses
 
 
 class Scope(Flag):

@@ -18,6 +18,7 @@ from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables, require, require_row, select_int
 from lms_desktop.school.schema import Database, Number, length_range, single_line
+from lms_desktop.wire import Count, Record, Since
 
 MAX_YEARS: Final = 500
 MAX_YEAR_NAME_LENGTH: Final = 40
@@ -171,3 +172,59 @@ def course_in_year_sql(course: str, year: str) -> str:
     """
     return f"""(SELECT coalesce(max({year} IN (0, cy.year)), 1)
         FROM school_course_years cy WHERE cy.course = {course})"""
+
+
+def course_past_sql(course: str) -> str:
+    """Return an SQL condition: `course`, a qualified column, is finished and archived.
+
+    A finished course that has been unarchived, as for a resit, is not past.
+    """
+    return f"""EXISTS (SELECT 1 FROM school_courses pc
+        WHERE pc.course = {course} AND pc.archived AND {course_finished_sql("pc.course")})"""
+
+
+class CourseScope(Record):
+    """The courses that a query needs to read. Each field that is set narrows them further.
+
+    A scope only saves work, and grants nothing. It is ignored before rules version 3, so a caller that names
+    a course must still expect rows of other courses.
+
+    Attributes:
+        is_current: Omit past courses (see `course_past_sql`).
+        year: The ID of a year to which the courses belong.
+        course: The ID of one course.
+        course_of: The ID of a published assignment, which stands for its course.
+    """
+
+    SINCE = 3
+
+    is_current: bool = False
+    year: Count = 0
+    course: Count = 0
+    course_of: Count = 0
+
+    def sql(self, course: str) -> str:
+        """Return an SQL condition: `course`, a qualified column, is in this scope."""
+        conditions = []
+        if self.is_current:
+            conditions.append(f"NOT {course_past_sql(course)}")
+        if self.year:
+            rows = f"school_course_years cy WHERE cy.course = {course} AND cy.year = {self.year:d}"
+            conditions.append(f"EXISTS (SELECT 1 FROM {rows})")
+        if self.course:
+            conditions.append(f"{course} = {self.course:d}")
+        if self.course_of:
+            rows = f"school_assignments ca WHERE ca.assignment = {self.course_of:d}"
+            conditions.append(f"{course} = (SELECT ca.course FROM {rows})")
+        return " AND ".join(conditions) or "TRUE"
+
+    def enrolments_sql(self, student_id: int) -> str:
+        """Return a subquery for the IDs of the courses in this scope that a student takes or took."""
+        return f"""(SELECT se.course FROM school_enrolments se
+            WHERE se.student = {student_id:d} AND {self.sql("se.course")})"""
+
+
+ALL_COURSES: Final = CourseScope()
+CURRENT_COURSES: Final = CourseScope(is_current=True)
+AddedScope = Annotated[CourseScope, Since(3)]
+"""The last argument of a query that was released without a scope. Its default must be `ALL_COURSES`."""

@@ -41,9 +41,12 @@ class FakeSession:
         self.link = SimpleNamespace(present_permits=self._present_permits)
         self._world = world
 
-    async def query(self, query: Any, *arguments: Any) -> list[Any]:
+    async def query(self, query: Any, *arguments: Any, **options: Any) -> list[Any]:
         self.queries.append(query.__name__)
-        return list(query(self._world.db, *arguments))
+        return list(query(self._world.db, *arguments, **options))
+
+    def feature_state(self, cls: type[Any]) -> Any:
+        return cls()
 
     def supports(self, value: object) -> bool:
         return required_version(value) <= active_rules_version(self._world.db)

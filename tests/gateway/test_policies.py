@@ -83,6 +83,7 @@ from lms_desktop.school.submissions.submissions import (
     list_submissions_by_id,
 )
 from lms_desktop.school.tutor.tutor import ExchangeRow, list_conversation_exchanges
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
@@ -353,6 +354,8 @@ def guesses(name: str, kind: types.Type, known: dict[str, list[Any]]) -> list[An
             return known["ids"]
         case types.VarTupleType(item_type=types.IntType()):
             return [tuple(filter(None, known["ids"]))]
+        case types.StructType() if kind.cls is CourseScope:
+            return [ALL_COURSES]
         case types.BytesType():
             return known["keys"]
         case types.BoolType():

@@ -89,7 +89,7 @@ from lms_desktop.school.grading.grades import (
     GradeWrappedKey,
 )
 from lms_desktop.school.grading.regrade_requests import RegradeWindowSet
-from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
+from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, RewrapRequest, StudentRewrap
 from lms_desktop.school.home_access.devices import DeviceGrant, DeviceRenew, DeviceRevoke
 from lms_desktop.school.home_access.settings import AccessSet
 from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, SchoolEdit, SchoolRecovery, Void
@@ -306,6 +306,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     HeldChangesDecide: STAFF,
     RejectionSeen: STUDENT,
     RecordSeen: STUDENT,
+    RewrapRequest: STUDENT,
     PileEdit: STAFF,
     PileDelete: STAFF,
     UnsentWorkReport: STUDENT,
@@ -552,6 +553,7 @@ def _build_scenario() -> Scenario:
         RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
         RecordDelete(course, (mark,)),
         RecordSeen(mark),
+        RewrapRequest((course,)),
         LessonEnd(course, START),
         PileEdit(on_paper, (PageEdit(1, student=classroom.ann),)),
         PileDelete(on_paper, (2,)),

@@ -20,7 +20,8 @@ from lms_desktop.school.people import people
 from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES, IdFilter
 from lms_desktop.school.submissions import submission_status, submissions
-from lms_desktop.wire import decode, encode
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, AddedScope, CourseScope
+from lms_desktop.wire import WireError, decode, encode
 from tests.school.populated_school import CONVERSATION, PopulatedSchool
 from tests.school.world import (
     ADMIN,
@@ -254,6 +255,8 @@ def test_audit_log_shows_names_verbatim(world: World) -> None:
 
 _EXAMPLES = {
     IdFilter: None,
+    AddedScope: CURRENT_COURSES,
+    CourseScope: ALL_COURSES,
     int: 1,
     int | None: 1,
     bool: False,
@@ -301,3 +304,13 @@ def test_assignments_sort_by_due_date_and_courses_by_title(school: PopulatedScho
         "Art",
         "History",
     ]
+
+
+def test_an_added_argument_is_omitted_while_it_has_its_default() -> None:
+    query = QUERIES["list_courses"]
+    released_form = encode((7, False))
+    assert query.encode_arguments(7) == released_form
+    assert query.decode_arguments(released_form) == (7, False, ALL_COURSES)
+    assert query.decode_arguments(query.encode_arguments(7, scope=CURRENT_COURSES))[-1] == CURRENT_COURSES
+    with pytest.raises(WireError):
+        query.decode_arguments(encode((7,)))

@@ -23,7 +23,7 @@ from msgspec import inspect as mi
 from lms_desktop import wire
 from lms_desktop.protocol.rpc import Request, response_type
 from lms_desktop.school import registry  # noqa: F401
-from lms_desktop.school.queries import QUERIES
+from lms_desktop.school.queries import QUERIES, argument_version
 from lms_desktop.school.records import RecordContent
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import _fields
@@ -296,7 +296,9 @@ def describe_formats() -> dict[str, Fact]:
         description.add_type(f"query {name}", query.row, wire.RULES_VERSION)
         parameters = list(query.signature.parameters)[1:]
         for position, (parameter, hint) in enumerate(zip(parameters, query.arguments, strict=True)):
-            description.add_type(f"query {name}[{position}] {parameter}", hint, 1, f"query {name}")
+            description.add_type(
+                f"query {name}[{position}] {parameter}", hint, argument_version(hint), f"query {name}"
+            )
     for kind, spec in COMMAND_SPECS.items():
         text = f"{spec.command.__name__}, signers={_literal(spec.signers)}, erasable={bool(spec.erase)}"
         facts[f"command {kind}"] = Fact(text)

@@ -32,6 +32,7 @@ from lms_desktop.client.students.profile import load_student_profile
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.grading.rewrap import RewrapRequest
 from tests.e2e import lab
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.archives import export_archive
@@ -89,6 +90,7 @@ class Sequel(Story):
     async def grade_before_first_sign_in(self) -> None:
         newcomer = await self._grade_newcomer()
         zuri = await self.room.school.first_sign_in(self.node, newcomer.invitation)
+        await zuri.send(RewrapRequest((self.course,)), label="")
         await Rewrapper(self.staff).run()
         assert (await self._essay_cell(zuri)).released.points == 1600
 

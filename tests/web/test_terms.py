@@ -1,7 +1,9 @@
 """Term totals on the web page."""
 
 from lms_desktop.client.courses.course import archive_course, create_course, enrol
+from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.lab import Classroom
@@ -45,5 +47,28 @@ def test_an_archived_course_keeps_its_total(classroom: Classroom) -> None:
         await archive_course(classroom.instructor, course=classroom.course)
         async with phone.tab() as app:
             assert "90%" in texts(await grades.totals(app))
+
+    with_phone(classroom, scenario)
+
+
+def test_a_finished_years_grades_are_behind_a_link_once_the_next_year_begins(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await define_terms(classroom.admin)
+        await paste(classroom, "18")
+        await release(classroom, classroom.assignment)
+        (year,) = await load_years(classroom.admin)
+        await finish_year(classroom.admin, year.id)
+        async with phone.tab() as app:
+            assert "18 / 20" in texts(await shell.show(app, route="grades"))
+
+            art = (await create_course(classroom.instructor, Course("Art", "", ""))).record_id
+            await enrol(classroom.instructor, course=art, students=(phone.student.person.number,))
+            page = await shell.show(app, route="grades")
+            assert "18 / 20" not in texts(page)
+            assert f"#/grades/{year.id}" in [each.attrs.get("href") for each in page.walk()]
+            assert "18 / 20" in texts(await shell.show(app, route=f"grades/{year.id}"))
+            assert "Whole year: 90%" in texts(await grades.totals(app, year=str(year.id)))
+            request = await (await app.session()).send(RewrapRequest((classroom.course,)), label="")
+            assert not request.is_pending
 
     with_phone(classroom, scenario)

@@ -74,6 +74,7 @@ from lms_desktop.school.submissions.submission_status import (
     list_course_progress,
     list_student_statuses,
 )
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, CourseScope
 
 R = TypeVar("R", bound=Row)
 Archivable = TypeVar("Archivable", MaterialRow, AssignmentRow)
@@ -125,7 +126,8 @@ async def list_courses(session: Session, *, archived: bool = False) -> list[Cour
     Args:
         archived: Also include archived courses.
     """
-    rows = await session.query(school_courses.list_courses, session.person.number)
+    scope = ALL_COURSES if archived else CURRENT_COURSES
+    rows = await session.query(school_courses.list_courses, session.person.number, scope=scope)
     return [row for row in rows if archived or not row.archived]
 
 
@@ -139,14 +141,16 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
     user_id = session.person.number
     can_view_progress = row.teaches or session.person.role is Role.ADMINISTRATOR
     people = await session.query(list_members, course)
-    accommodations = await load_accommodations(session)
+    accommodations = await load_accommodations(session, CourseScope(course=course))
     progress: dict[int, ProgressRow] = {}
     statuses: dict[int, SubmissionStatusRow] = {}
     if can_view_progress:
         progress_rows = await session.query(list_course_progress, course, user_id, accommodations)
         progress = {item.student: item for item in progress_rows}
     else:
-        status_rows = await session.query(list_student_statuses, user_id, accommodations)
+        status_rows = await session.query(
+            list_student_statuses, user_id, accommodations, scope=CourseScope(course=course)
+        )
         statuses = {status.assignment: status for status in status_rows}
     materials = await session.query(list_materials, course, user_id)
     assignments = await session.query(list_assignments, course)
@@ -222,7 +226,7 @@ async def reload_progress(session: Session, details: CourseDetails, changes: Cha
     """Update `details.progress` after student activity, querying only the affected students."""
     course = details.row.course
     user_id = session.person.number
-    accommodations = await load_accommodations(session)
+    accommodations = await load_accommodations(session, CourseScope(course=course))
     progress = dict(details.progress)
     for student in progress.keys() & (changes.students or ()):
         own = tuple(entry for entry in accommodations if entry.student == student)

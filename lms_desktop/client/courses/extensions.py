@@ -22,6 +22,7 @@ from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.submissions import SubmissionAccept
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 
@@ -274,7 +275,7 @@ async def list_override_conflicts(session: Session, since: int = 0) -> list[Edit
     Args:
         since: Earliest timestamp to include, in ms UTC.
     """
-    overrides = await load_overrides(session)
+    overrides = await load_overrides(session, CURRENT_COURSES)
     rows = []
     for override in overrides.history:
         effective = overrides.effective[override.target]

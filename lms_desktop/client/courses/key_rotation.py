@@ -21,8 +21,8 @@ from lms_desktop.school.courses.key_holders import (
     CourseKeyRow,
     CourseRotateKey,
     StaffAccessRow,
-    list_course_keys,
     list_staff_access,
+    list_unsettled_course_keys,
 )
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
@@ -63,7 +63,7 @@ async def rotate_exposed_keys(session: Session) -> None:
     that cannot be rotated now stays exposed until the next call.
     """
     async with session.feature_state(_RotationLock):
-        for course in await _list_held_courses(session):
+        for course in await _list_unsettled_courses(session):
             if (course.is_exposed or course.is_provisional) and await _can_rotate(session):
                 try:
                     command = await _build_rotation(session, course.course)
@@ -76,7 +76,7 @@ async def rotate_exposed_keys(session: Session) -> None:
 async def list_colleague_approvals(session: Session) -> list[ColleagueApproval]:
     """Return the colleagues who are waiting for course keys that the user holds."""
     waiting: dict[tuple[int, str, int], list[CourseKeyRow]] = {}
-    for course in await _list_held_courses(session):
+    for course in await _list_unsettled_courses(session):
         staff = await session.query(list_staff_access, course.course)
         for colleague in {(row.person, row.name, row.key) for row in staff if _is_waiting(row)}:
             waiting.setdefault(colleague, []).append(course)
@@ -100,10 +100,11 @@ def _is_waiting(member: StaffAccessRow) -> bool:
     return member.encryption is not None and not member.holds_key
 
 
-async def _list_held_courses(session: Session) -> list[CourseKeyRow]:
+async def _list_unsettled_courses(session: Session) -> list[CourseKeyRow]:
     if not session.supports(CourseRotateKey):
         return []
-    held = [row for row in await session.query(list_course_keys) if session.person.number in row.holders]
+    rows = await session.query(list_unsettled_course_keys, session.person.number)
+    held = [row for row in rows if session.person.number in row.holders]
     return sorted(held, key=lambda row: row.archived)
 
 

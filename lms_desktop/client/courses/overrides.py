@@ -23,6 +23,7 @@ from lms_desktop.school.courses.overrides import (
     list_override_ids,
 )
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +71,17 @@ class Overrides:
         )
 
 
-async def load_overrides(session: Session) -> Overrides:
-    """Load and decrypt the overrides in all of the user's courses.
+class _OwnOverrides(dict[tuple[int, int], DecryptedOverride]):
+    """A student's effective overrides in all the scopes that their session has loaded, by target."""
+
+
+async def load_overrides(session: Session, scope: CourseScope = ALL_COURSES) -> Overrides:
+    """Load and decrypt the overrides in those of the user's courses that are in `scope`.
 
     Raises:
         SignedOutError: There are overrides, but the session has no keys.
     """
-    listed = await session.query(list_override_ids, session.person.number)
+    listed = await session.query(list_override_ids, session.person.number, scope=scope)
     if not listed:
         return Overrides((), {})
     await session.wait_for_keys()
@@ -90,16 +95,20 @@ async def load_overrides(session: Session) -> Overrides:
     ]
     effective = resolve_effective(history)
     if session.person.role is Role.STUDENT:
-        assigned = (each for each in effective.values() if not each.content.exempt)
+        # Each presentation replaces the last, which a screen with another scope may still need.
+        known = session.feature_state(_OwnOverrides)
+        known.update(effective)
+        in_log_order = sorted(known.values(), key=lambda each: each.row.position)
+        assigned = (each for each in in_log_order if not each.content.exempt)
         await session.link.present_permits(
             tuple((each.row.override, each.content.until or 0, each.content.secret) for each in assigned)
         )
     return Overrides(tuple(history), effective)
 
 
-async def load_accommodations(session: Session) -> Accommodations:
-    """Load the effective extensions and exemptions in the user's courses, to pass to queries."""
-    return (await load_overrides(session)).accommodations
+async def load_accommodations(session: Session, scope: CourseScope = ALL_COURSES) -> Accommodations:
+    """Load the effective extensions and exemptions in the user's courses, for queries in that `scope`."""
+    return (await load_overrides(session, scope)).accommodations
 
 
 def resolve_effective(history: Iterable[DecryptedOverride]) -> dict[tuple[int, int], DecryptedOverride]:

@@ -37,6 +37,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import list_records
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
+from lms_desktop.school.years import CourseScope
 
 AnyDraft = Draft[Any] | LoadedRecord[QuizDraft]
 
@@ -274,8 +275,10 @@ async def load_published_plan(session: Session, course: CourseRow) -> Plan:
 async def _load_own_statuses(session: Session, course_id: int) -> list[SubmissionStatusRow]:
     if session.person.role is not Role.STUDENT:
         return []
-    accommodations = await load_accommodations(session)  # A gateway also needs its permits to list the plan.
-    rows = await session.query(list_student_statuses, session.person.number, accommodations)
+    scope = CourseScope(course=course_id)
+    # A gateway also needs its permits to list the plan.
+    accommodations = await load_accommodations(session, scope)
+    rows = await session.query(list_student_statuses, session.person.number, accommodations, scope=scope)
     return [row for row in rows if row.course == course_id]
 
 
@@ -383,7 +386,9 @@ def _summarise_quiz(quiz: QuizDraft) -> ItemSummary:
 async def load_solved_assignments(session: Session, plan: Plan) -> dict[int, tuple[str, int | None]]:
     """Return each assignment's title and last deadline (Unix ms; None if unpublished) by stable ID."""
     assignments = await session.query(list_assignments, plan.course.course)
-    deadlines = get_last_deadlines(assignments, await load_accommodations(session))
+    deadlines = get_last_deadlines(
+        assignments, await load_accommodations(session, CourseScope(course=plan.course.course))
+    )
     titles = get_assignment_titles(
         assignments, (item.draft for item in plan.items if isinstance(item.draft, Draft))
     )

@@ -1,5 +1,6 @@
 """Loads and edits the school calendar: its years, with their terms and holidays."""
 
+import asyncio
 import secrets
 from collections.abc import Collection, Iterable, Sequence
 from datetime import date, timedelta
@@ -12,7 +13,7 @@ from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.courses import CourseRow, PastCourseRow, list_courses, list_past_courses
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, YearFinish, find_year_overlap
 from lms_desktop.school.gradebook.terms import (
@@ -23,7 +24,7 @@ from lms_desktop.school.gradebook.terms import (
     list_terms,
 )
 from lms_desktop.school.limits import MAX_NUMBER
-from lms_desktop.school.years import SchoolYear, current_year, list_years
+from lms_desktop.school.years import CURRENT_COURSES, CourseScope, SchoolYear, current_year, list_years
 
 YEAR_SHIFT = timedelta(weeks=52)
 """How far terms move for the next school year. It is whole weeks, so that they keep their weekdays."""
@@ -43,6 +44,31 @@ async def load_course_years(session: Session, course: CourseRow) -> list[SchoolY
     if not course.years:
         return []
     return [year for year in await session.query(list_years) if year.id in course.years]
+
+
+async def load_past_courses(session: Session) -> list[PastCourseRow]:
+    """Return the IDs of the user's own courses that `CURRENT_COURSES` omits."""
+    if not session.supports(CourseScope):
+        return []
+    return await session.query(list_past_courses, session.person.number)
+
+
+async def load_own_periods(session: Session) -> dict[CourseScope, str]:
+    """Return the periods for which a student can list their work, with their labels.
+
+    The first is the default: the current courses or, between two years, the newest finished year. Together
+    the periods cover every course that the student takes or took.
+    """
+    periods = {CURRENT_COURSES: _("Current courses")}
+    year_ids = {row.year for row in await load_past_courses(session)}
+    if not year_ids:
+        return periods
+    years, current = await asyncio.gather(
+        load_years(session),
+        session.query(list_courses, session.person.number, former=True, scope=CURRENT_COURSES),
+    )
+    past = {CourseScope(year=year.id): year.label for year in reversed(years) if year.id in year_ids}
+    return periods | past if current else past
 
 
 async def load_current_year(session: Session) -> SchoolYear | None:

@@ -60,6 +60,7 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_gradebook_statuses
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
+from lms_desktop.school.years import CourseScope
 
 BATCH_CELLS = 600
 MAX_CACHED_MARKS = 250_000
@@ -154,7 +155,7 @@ class GradebookLoader:
             get_course(session, course),
             load_records(session, CourseScheme, course=course),
             load_default_scheme(session, course),
-            load_accommodations(session),
+            load_accommodations(session, CourseScope(course=course)),
             load_terms(session),
         )
         assignments, manual, grading_list, years = await asyncio.gather(

@@ -8,6 +8,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow, list_courses
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,13 +26,13 @@ class OwnTotal:
     terms: str
 
 
-async def load_own_totals(session: Session) -> list[OwnTotal]:
-    """Return the signed-in student's totals: current courses first, then those archived or left.
+async def load_own_totals(session: Session, scope: CourseScope = ALL_COURSES) -> list[OwnTotal]:
+    """Return the signed-in student's totals in `scope`: current courses first, then those archived or left.
 
     A course is omitted if it has nothing to grade, or if the student left it without a grade. Raises like
     `load_gradebook`.
     """
-    courses = await session.query(list_courses, session.person.number, former=True)
+    courses = await session.query(list_courses, session.person.number, former=True, scope=scope)
     courses = sorted(courses, key=lambda row: row.archived or not row.is_student)
     books = await asyncio.gather(
         *(load_gradebook(session, course=row.course, former=True) for row in courses)

@@ -55,6 +55,7 @@ from lms_desktop.school.submissions.partners import PartnerRow, list_partners
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
+from lms_desktop.school.years import CourseScope
 from lms_desktop.wire import Since
 
 
@@ -381,7 +382,7 @@ async def _load_work(
     session: Session, assignment: int, only: IdFilter, former: tuple[int, ...]
 ) -> tuple[Sequence[SubmissionStatusRow], dict[int, list[SubmissionRow]]]:
     """Return the students' statuses, and their submissions by student."""
-    accommodations = await load_accommodations(session)
+    accommodations = await load_accommodations(session, CourseScope(course_of=assignment))
     statuses = await session.query(
         list_assignment_statuses, assignment, session.person.number, accommodations, only, former
     )

@@ -25,6 +25,7 @@ from lms_desktop.school.submissions.submission_status import (
     list_student_statuses,
 )
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.wire import Since
 
 
@@ -44,18 +45,20 @@ class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
         return None if self.content.points is None else self.content.points - self.late_penalty
 
 
-async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
-    """Return all of the signed-in student's assignments with their released grades.
+async def load_own_grades(
+    session: Session, scope: CourseScope = ALL_COURSES
+) -> tuple[StudentGradeEntry, ...]:
+    """Return the signed-in student's assignments in `scope`, with their released grades.
 
     Raises:
         CannotDecryptError: A grade cannot be decrypted.
     """
     viewer = session.person.number
     released, accommodations = await asyncio.gather(
-        session.query(list_student_grades, viewer), load_accommodations(session)
+        session.query(list_student_grades, viewer, scope=scope), load_accommodations(session, scope)
     )
     rows = {row.grade: row for row in released}
-    statuses = await session.query(list_student_statuses, viewer, accommodations)
+    statuses = await session.query(list_student_statuses, viewer, accommodations, scope=scope)
     statuses = await excuse_granted_time(session, statuses)
     graded = [(rows[status.released], status) for status in statuses if status.released in rows]
     counted = await count_own_grades(session, graded)

@@ -10,6 +10,9 @@ answers, which are not in the log, are handed over on the same conditions.
 **First sign-ins.** What staff released before a student had any keys is wrapped for their first key in the
 same way, and on the same conditions.
 
+**Past courses.** A student's work in them is rewrapped only once they have opened it (`request_rewraps`).
+Report cards are always rewrapped.
+
 **Teaching assistants.** A student's items are not encrypted to their group if the student joined it later, or
 if the author's machine had not seen the change yet.
 
@@ -33,7 +36,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from lms_desktop.client.courses.course import get_course, list_courses
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import publish_overdue
 from lms_desktop.client.courses.extensions import reissue_override
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
@@ -53,17 +56,19 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasures, list_last_erasures
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses.courses import CourseRow, get_staff_key
+from lms_desktop.school.courses.courses import CourseRow, get_staff_key, list_courses
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.grading import rewrap as school_rewrap
 from lms_desktop.school.grading.rewrap import (
     GroupRewrap,
     ItemWrappedKey,
     PendingRewrapRow,
+    RewrapRequest,
     StaleItemRow,
     StaleStudentRow,
     StudentRewrap,
     get_rewrap_usage,
+    list_due_past_rewraps,
     list_grouped_students,
     list_items_outside_group,
     list_records_missing_group,
@@ -81,6 +86,7 @@ from lms_desktop.school.records import (
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.school.workspaces.workspaces import RestoredKeys
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, CourseScope
 
 AUTOSAVE_RECHECK_S = 600
 """How often to look again for a re-invited student's autosaves, whose computers may have been off."""
@@ -109,9 +115,18 @@ class RewrapApproval:
     student: StaleStudentRow
 
 
-async def list_pending_rewraps(session: Session) -> list[PendingRewrapRow]:
+@dataclass(frozen=True, slots=True)
+class _TaughtCourse:
+    """A course to examine. In a past one, `only` has the IDs of the people whose keys are due."""
+
+    row: CourseRow
+    overrides: Overrides
+    only: Collection[int] | None = None
+
+
+async def list_pending_rewraps(session: Session, scope: CourseScope = ALL_COURSES) -> list[PendingRewrapRow]:
     """Return, per course, how many items the student cannot read until staff rewrap their keys."""
-    return await session.query(school_rewrap.list_pending_rewraps, session.person.number)
+    return await session.query(school_rewrap.list_pending_rewraps, session.person.number, scope=scope)
 
 
 class Rewrapper:
@@ -135,15 +150,12 @@ class Rewrapper:
 
     async def pending_approvals(self) -> tuple[RewrapApproval, ...]:
         """Return the rewraps that await the user's approval, ordered by course."""
-        approvals: list[RewrapApproval] = []
-        override_set = await load_overrides(self._session)
-        for course in await list_courses(self._session, archived=True):
-            if course.is_staff:
-                approvals += [
-                    RewrapApproval(course, row)
-                    for row, _overrides in await self._find_stale_students(course.course, override_set)
-                    if not self._is_approved(course.course, row)
-                ]
+        approvals = [
+            RewrapApproval(course.row, row)
+            for course in await self._list_taught()
+            for row, _overrides in await self._find_stale_students(course)
+            if not self._is_approved(course.row.course, row)
+        ]
         return tuple(approvals)
 
     async def approve(self, approval: RewrapApproval) -> None:
@@ -165,22 +177,11 @@ class Rewrapper:
             while self._needs_rerun:
                 self._needs_rerun = False
                 await rotate_exposed_keys(self._session)
-                taught = [
-                    course for course in await list_courses(self._session, archived=True) if course.is_staff
-                ]
-                await self._purge_overrides({course.course for course in taught})
-                override_set = await load_overrides(self._session)
-                for course in sorted(taught, key=lambda course: course.archived):
+                await self._purge_overrides()
+                for course in await self._list_taught():
                     # This user was re-invited and is waiting for the course key.
                     with suppress(CannotDecryptError):
-                        await self._session.decryptor.course_key(course.course, course.generation)
-                        await self._rewrap_for_students(course.course, override_set)
-                        await self._rewrap_for_assistants(course.course, override_set)
-                        await self._share_with_new_groups(course)
-                        if not course.archived:  # Each rejection would trigger another attempt.
-                            await publish_overdue(self._session, course=course.course)
-                            await self._disclose_stranded(course.course)
-                            await share_course_topics(self._session, course.course)
+                        await self._run_course(course)
         except SignedOutError:
             return
         except ClientError as error:
@@ -194,14 +195,12 @@ class Rewrapper:
         Raises:
             ClientError: The node failed. `run` does what is left.
         """
-        override_set = await load_overrides(self._session)
-        courses = [course for course in await list_courses(self._session, archived=True) if course.is_staff]
-        for course in sorted(courses, key=lambda course: course.archived):
+        for course in await self._list_taught():
             with suppress(CannotDecryptError):
-                await self._session.decryptor.course_key(course.course, course.generation)
-                await self._rewrap_for_students(course.course, override_set, only=(student_id, key))
-                if not course.archived:
-                    await share_course_topics(self._session, course.course)
+                await self._session.decryptor.course_key(course.row.course, course.row.generation)
+                await self._rewrap_for_students(course, only=(student_id, key))
+                if not course.row.archived:
+                    await share_course_topics(self._session, course.row.course)
 
     async def run_if_stale(self, changes: ChangeSet) -> None:
         """Call `run` if an affected student has items for an old key, such as work queued offline."""
@@ -225,18 +224,50 @@ class Rewrapper:
                     self._autosave_checks.clear()
                     await self.run()
 
+    async def _list_taught(self) -> list[_TaughtCourse]:
+        """Return the user's current courses, archived ones last, and then the past ones with keys due."""
+        session = self._session
+        rows = await session.query(list_courses, session.person.number, scope=CURRENT_COURSES)
+        overrides = await load_overrides(session, CURRENT_COURSES)
+        rows.sort(key=lambda row: row.archived)
+        courses = [_TaughtCourse(row, overrides) for row in rows if row.is_staff]
+        if not session.supports(RewrapRequest):
+            return courses
+        due: dict[int, set[int]] = {}
+        for rewrap in await session.query(
+            list_due_past_rewraps, session.person.number, await session.now_ms()
+        ):
+            due.setdefault(rewrap.course, set()).add(rewrap.student)
+        for course_id, people in due.items():
+            overrides = await load_overrides(session, CourseScope(course=course_id))
+            courses.append(_TaughtCourse(await get_course(session, course_id), overrides, people))
+        return courses
+
+    async def _run_course(self, course: _TaughtCourse) -> None:
+        course_id = course.row.course
+        await self._session.decryptor.course_key(course_id, course.row.generation)
+        await self._rewrap_for_students(course)
+        await self._rewrap_for_assistants(course_id, course.overrides)
+        await self._share_with_new_groups(course.row)
+        if not course.row.archived:  # Each rejection would trigger another attempt.
+            await publish_overdue(self._session, course=course_id)
+            await self._disclose_stranded(course_id)
+            await share_course_topics(self._session, course_id)
+
     async def _has_stale_items(self, course: int, student: int) -> bool:
         for key in await self._session.query(get_staff_key, course, student):
             if key.group and await self._session.query(list_items_outside_group, course, student, key.group):
                 return True
         return bool(await self._session.query(list_stale_items, course, student))
 
-    async def _purge_overrides(self, taught: Collection[int]) -> None:
-        """Purge the overrides of people whose content has been erased.
+    async def _purge_overrides(self) -> None:
+        """Purge the overrides of people whose content has been erased, also in past courses.
 
         An active override is first rewritten without its reasons, and is kept if that is rejected.
         """
         erased = {row.person: row.position for row in await self._session.query(list_erasures)}
+        if not erased:
+            return
         marks = {row.person: row.mark for row in await self._session.query(list_last_erasures, tuple(erased))}
 
         def predates_erasure(override: DecryptedOverride) -> bool:
@@ -248,9 +279,9 @@ class Rewrapper:
         old = [
             override
             for override in override_set.history
-            if override.row.course in taught
-            and predates_erasure(override)
+            if predates_erasure(override)
             and override.row.override not in self._erased
+            and (await get_course(self._session, override.row.course)).is_staff
             and (
                 override_set.effective[override.target] is not override
                 or await self._rewrite_override(override, with_reasons=False)
@@ -263,15 +294,18 @@ class Rewrapper:
             self._erased |= {override.row.override for override in batch}
 
     async def _find_stale_students(
-        self, course: int, override_set: Overrides
+        self, taught: _TaughtCourse
     ) -> list[tuple[StaleStudentRow, list[DecryptedOverride]]]:
         """Return the students with items encrypted to old keys, each with their stale overrides."""
-        by_student = _overrides_by_student(course, override_set)
+        course = taught.row.course
+        by_student = _overrides_by_student(course, taught.overrides)
         reset_since = 0  # Autosaves do not expire, so any reset may have left some.
         rows = await self._session.query(list_stale_students, course, tuple(by_student), reset_since)
         recently = await self._session.now_ms() - RECENT_RESET_MS
         stale = []
         for row in rows:
+            if taught.only is not None and row.student not in taught.only:
+                continue
             if row.first_key > 1 and row.invited > recently:
                 self._quarantined.setdefault(row.student, set())
             earlier = [
@@ -299,11 +333,10 @@ class Rewrapper:
     def _is_approved(self, course: int, row: StaleStudentRow) -> bool:
         return row.is_inviter_trusted or (course, row.student, row.key) in self._approved
 
-    async def _rewrap_for_students(
-        self, course: int, override_set: Overrides, only: tuple[int, int] | None = None
-    ) -> None:
+    async def _rewrap_for_students(self, taught: _TaughtCourse, only: tuple[int, int] | None = None) -> None:
         """Rewrap the work of all approved students, or `only` for one (student ID, key generation)."""
-        for row, stale_overrides in await self._find_stale_students(course, override_set):
+        course = taught.row.course
+        for row, stale_overrides in await self._find_stale_students(taught):
             if only not in (None, (row.student, row.key)) or not self._is_approved(course, row):
                 continue
             recipient = await self._session.decryptor.student_recipient(row.student)

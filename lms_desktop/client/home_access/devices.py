@@ -33,6 +33,7 @@ from lms_desktop.school.home_access.devices import (
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role, get_person_keys
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.devices import MAX_PINS, DeviceKey, PinnedKey, StaffPins
 from lms_desktop.wire import InvalidDataError
 
@@ -130,7 +131,7 @@ async def _sign_pins(session: Session, device: bytes) -> bytes:
     student = session.person.number
     keys = {
         (row.group or course.course, row.generation, row.public)
-        for course in await session.query(list_courses, student)
+        for course in await session.query(list_courses, student, scope=CURRENT_COURSES)
         if not course.archived
         for row in await session.query(list_staff_keys, course.course, (0, student))
     }

@@ -28,6 +28,7 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.receipt_verification import last_surviving_index, list_student_claims
 from lms_desktop.school.submissions.submissions import list_student_submissions
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.receipts import FileReceipt, Receipt
 from lms_desktop.wire import InvalidDataError, Record
@@ -209,7 +210,9 @@ class LostSubmissionMonitor:
             for saved in saved_receipts.values()
             if _is_still_in_log(saved.receipt, epoch_starts)
         }
-        rows = await self._session.query(list_student_submissions, self._session.person.number, ())
+        rows = await self._session.query(
+            list_student_submissions, self._session.person.number, (), scope=CURRENT_COURSES
+        )
         for row in rows[:PREFETCHED_RECEIPTS]:
             if (
                 row.position in saved_indexes

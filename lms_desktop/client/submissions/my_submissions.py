@@ -14,6 +14,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_student_submissions
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +39,11 @@ class SubmissionHistory:
     pending_count: int
 
 
-async def load_submission_history(session: Session) -> SubmissionHistory:
-    """Load and decrypt all submissions of the signed-in student."""
+async def load_submission_history(session: Session, scope: CourseScope = ALL_COURSES) -> SubmissionHistory:
+    """Load and decrypt the signed-in student's submissions in `scope`."""
     student = session.person.number
-    student_allowances = await load_accommodations(session)
-    rows = await session.query(list_student_submissions, student, student_allowances)
+    student_allowances = await load_accommodations(session, scope)
+    rows = await session.query(list_student_submissions, student, student_allowances, scope=scope)
     rows = await excuse_granted_time(session, rows)
     committed_ids = {(row.author, row.client_session, row.seq) for row in rows}
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]

@@ -44,6 +44,7 @@ from lms_desktop.school.submissions.submissions import (
     list_submission_versions,
 )
 from lms_desktop.school.submissions.work_status import GradeResult
+from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import Record, decode
 
@@ -117,7 +118,9 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     """
     student = session.person.number
     row, override_set, now = await asyncio.gather(
-        get_assignment(session, assignment), load_overrides(session), session.now_ms()
+        get_assignment(session, assignment),
+        load_overrides(session, CourseScope(course_of=assignment)),
+        session.now_ms(),
     )
     notices, statuses, versions = await asyncio.gather(
         load_author_notices(session),

@@ -55,6 +55,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.wire import Record, Since, encode, values_since
 
@@ -604,11 +605,11 @@ class UnseenAssignmentRow(Row):
 
 @query(remote=Remote("student", rows=Scope.ASSIGNMENT))
 def list_unseen_assignments(db: Database, student: int) -> list[UnseenAssignmentRow]:
-    """Return the assignments of a student's courses that they have not opened."""
-    sql = """
+    """Return the assignments of a student's current courses that they have not opened."""
+    sql = f"""
         SELECT a.assignment, a.timestamp AS published
         FROM school_enrolments e JOIN school_assignments a ON a.course = e.course
-        WHERE e.student = ? AND e.active AND NOT EXISTS (
+        WHERE e.student = ? AND e.active AND {CURRENT_COURSES.sql("e.course")} AND NOT EXISTS (
             SELECT 1 FROM school_assignments_seen s
             WHERE s.assignment = a.assignment AND s.student = e.student)
         ORDER BY a.position"""

@@ -47,7 +47,15 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
-from lms_desktop.school.years import YearIds, course_finished_sql, resolve_year, years_of_course
+from lms_desktop.school.years import (
+    ALL_COURSES,
+    AddedScope,
+    YearIds,
+    course_finished_sql,
+    course_past_sql,
+    resolve_year,
+    years_of_course,
+)
 from lms_desktop.trust.primitives import is_valid_encryption_key
 from lms_desktop.wire import Count, Record, Since
 
@@ -858,13 +866,12 @@ SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
 FROM school_courses c
 JOIN school_revisions r ON r.revision = c.revision
 """
-_VISIBLE_TO_PERSON = """
-WHERE EXISTS (SELECT 1 FROM school_staff s WHERE s.course = c.course AND s.person = :person)
-    OR EXISTS (SELECT 1 FROM school_enrolments e
-        WHERE e.course = c.course AND e.student = :person AND (e.active OR :former))
-    OR EXISTS (SELECT 1 FROM school_people p WHERE p.person = :person AND p.role = 1)
-ORDER BY r.title, c.course
-"""
+_MEMBERSHIPS = """
+    SELECT s.course FROM school_staff s WHERE s.person = :person
+    UNION SELECT e.course FROM school_enrolments e WHERE e.student = :person AND (e.active OR :former)"""
+_VISIBLE_TO_PERSON = f"""{_MEMBERSHIPS}
+    UNION SELECT k.course FROM school_people p CROSS JOIN school_courses k
+    WHERE p.person = :person AND p.role = 1"""
 
 
 _OWN_COURSES = Remote(
@@ -877,12 +884,30 @@ _OWN_COURSES = Remote(
 
 
 @query(remote=_OWN_COURSES)
-def list_courses(db: Database, person: int, former: bool = False) -> list[CourseRow]:
+def list_courses(
+    db: Database, person: int, former: bool = False, scope: AddedScope = ALL_COURSES
+) -> list[CourseRow]:
     """Return the courses that a person teaches, assists or takes. Administrators get all courses.
 
     With `former`, a student also gets those that they have left.
     """
-    return _fetch_courses(db, _VISIBLE_TO_PERSON, {"person": person, "former": former})
+    where = f"WHERE c.course IN ({_VISIBLE_TO_PERSON}) AND {scope.sql('c.course')} ORDER BY r.title, c.course"
+    return _fetch_courses(db, where, {"person": person, "former": former})
+
+
+class PastCourseRow(Row):
+    """The IDs of a past course and of one of its years."""
+
+    course: int
+    year: int
+
+
+@query(remote=_OWN_COURSES)
+def list_past_courses(db: Database, person: int) -> list[PastCourseRow]:
+    """Return the past courses that a person taught or took, with a row for each of their years."""
+    sql = f"""SELECT y.course, y.year FROM school_course_years y
+        WHERE y.course IN ({_MEMBERSHIPS}) AND {course_past_sql("y.course")}"""
+    return fetch_rows(PastCourseRow, db.execute(sql, {"person": person, "former": True}))
 
 
 def _fetch_courses(db: Database, where: str, arguments: dict[str, int]) -> list[CourseRow]:

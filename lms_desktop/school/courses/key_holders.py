@@ -15,7 +15,7 @@ from lms_desktop.school.courses.courses import (
     apply_course_set_staff,
     list_groups,
 )
-from lms_desktop.school.encrypted_items import is_provisional_key
+from lms_desktop.school.encrypted_items import is_provisional_key, provisional_key_sql
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.people.recovery_kit import require_recovery_signature
@@ -122,22 +122,46 @@ def list_key_holders(db: Database, course: int) -> tuple[int, ...]:
 
 
 def _is_exposed(db: Database, owner: int, generation: int) -> bool:
-    sql = """
+    return db.execute(_exposures_sql("?1", "?2"), (owner, generation)).fetchone() is not None
+
+
+def _exposures_sql(owner: str, generation: str) -> str:
+    where = f"owner = {owner} AND generation = {generation}"
+    return f"""
         SELECT 1 FROM (
-            SELECT person, key FROM school_staff_wrapped_keys WHERE owner = ?1 AND generation = ?2
+            SELECT person, key FROM school_staff_wrapped_keys WHERE {where}
             UNION ALL
-            SELECT author, author_key FROM school_key_generations WHERE owner = ?1 AND generation = ?2
+            SELECT author, author_key FROM school_key_generations WHERE {where}
         ) m
         CROSS JOIN school_people p ON p.person = m.person
         CROSS JOIN school_principals q ON q.number = m.person
         WHERE m.key < p.key OR q.public IS NULL OR NOT q.active"""
-    return db.execute(sql, (owner, generation)).fetchone() is not None
 
 
 @query
 def list_course_keys(db: Database, course: int = 0) -> list[CourseKeyRow]:
     """Return the key state of one course, or of all courses by title if `course` is 0, even archived ones."""
+    return _select_course_keys(db, f"c.course = {course:d}" if course else "TRUE")
 
+
+@query
+def list_unsettled_course_keys(db: Database, person: int = 0) -> list[CourseKeyRow]:
+    """Return the courses, by title, whose key may need rotating or is not held by all of their staff.
+
+    Past courses are included, because they can still get corrections. Unless `person` is 0, only the courses
+    that have them on the staff are examined.
+    """
+    where = f"""(EXISTS ({_exposures_sql("c.course", "c.generation")})
+        OR EXISTS (SELECT 1 FROM school_groups g
+            WHERE g.course = c.course AND EXISTS ({_exposures_sql('g."group"', "g.generation")}))
+        OR {provisional_key_sql("c.generation")}
+        OR (SELECT min({HOLDS_KEY_SQL}) FROM school_staff s WHERE s.course = c.course) IS NOT 1)"""
+    if person:
+        where += f" AND c.course IN (SELECT course FROM school_staff WHERE person = {person:d})"
+    return _select_course_keys(db, where)
+
+
+def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
     def key_state(row: dict[str, Any]) -> dict[str, Any]:
         newest = {group.group: group.generation for group in list_groups(db, row["course"])}
         newest[row["course"]] = row["generation"]
@@ -147,11 +171,11 @@ def list_course_keys(db: Database, course: int = 0) -> list[CourseKeyRow]:
             "holders": list_key_holders(db, row["course"]),
         }
 
-    sql = """
+    sql = f"""
         SELECT c.course, r.title, c.archived, c.generation
         FROM school_courses c JOIN school_revisions r ON r.revision = c.revision
-        WHERE ? IN (0, c.course) ORDER BY r.title, c.course"""
-    return fetch_rows(CourseKeyRow, db.execute(sql, (course,)), key_state)
+        WHERE {where} ORDER BY r.title, c.course"""
+    return fetch_rows(CourseKeyRow, db.execute(sql), key_state)
 
 
 @rule(

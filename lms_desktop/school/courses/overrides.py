@@ -51,6 +51,7 @@ from lms_desktop.school.schema import (
     Trait,
     length_range,
 )
+from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import Record
 
@@ -201,13 +202,13 @@ def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:
 
 
 @query(remote=Remote("person", rows=Scope.ANY_COURSE, where=_may_be_own))
-def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
+def list_override_ids(db: Database, person: int, scope: AddedScope = ALL_COURSES) -> list[OverrideIdRow]:
     """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
 
     They are in log order.
     """
     cursor = db.execute(
-        """
+        f"""
         SELECT o.override, o.assignment
         FROM (
             SELECT s.course FROM school_staff s WHERE s.person = :person
@@ -215,7 +216,7 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
         ) f
         CROSS JOIN school_overrides o ON o.course = f.course
         CROSS JOIN school_items i ON i.item = o.override
-        WHERE i.ciphertext <> x'00' ORDER BY o.position
+        WHERE i.ciphertext <> x'00' AND {scope.sql("f.course")} ORDER BY o.position
         """,
         {"person": person},
     )

@@ -117,7 +117,7 @@ def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
     if row.summary is None:
         return row.is_section  # A draft section has no title, but still ends the previous one.
     is_work = row.summary.kind.is_coursework
-    return not row.archived and (not is_work or row.record in viewer.assignments)
+    return not row.archived and (not is_work or viewer.sees_assignment(row.record))
 
 
 @query(

@@ -62,6 +62,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
+from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.wire import Record, Since
 
 
@@ -533,12 +534,12 @@ def list_grades_by_id(db: Database, grades: Numbers) -> list[GradeRow]:
 
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
-def list_student_grades(db: Database, student: int) -> list[GradeRow]:
-    """Return a student's current released grades in all courses, newest first."""
-    where = (
-        "JOIN school_submission_status t ON t.released = g.grade AND t.student = g.student "
-        "AND t.assignment = g.assignment WHERE g.student = ? ORDER BY g.released DESC, g.position DESC"
-    )
+def list_student_grades(db: Database, student: int, scope: AddedScope = ALL_COURSES) -> list[GradeRow]:
+    """Return a student's current released grades, newest first."""
+    where = f"""WHERE g.grade IN (
+        SELECT t.released FROM school_assignments b
+        CROSS JOIN school_submission_status t ON t.student = ? AND t.assignment = b.assignment
+        WHERE b.course IN {scope.enrolments_sql(student)}) ORDER BY g.released DESC, g.position DESC"""
     return fetch_rows(GradeRow, db.execute(_GRADES + where, (student,)))
 
 

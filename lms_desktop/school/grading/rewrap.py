@@ -3,6 +3,9 @@
 To rewrap is to encrypt an item's existing key for a new public key. The item's ciphertext does not change.
 An item that was released before the student's first sign-in counts as wrapped for an old key. A key that a
 passphrase change replaced does not count as old, because its owner still has it.
+
+In a past course, a student's items are rewrapped only after a `RewrapRequest`. A reset would otherwise add
+all their years to the log again. Report cards, and the items of staff, need no request.
 """
 
 from typing import Annotated
@@ -13,7 +16,8 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import reject_keyless_staff, require_staff
 from lms_desktop.school.courses.key_holders import list_key_holders
-from lms_desktop.school.encrypted_items import NO_KEYS, EncryptedRow, WrappedKey, set_recipient
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, set_recipient
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -23,12 +27,32 @@ from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
     RuleViolationError,
+    register_tables,
     require,
     require_row,
     rule,
 )
 from lms_desktop.school.schema import Command, Database, Number, Numbers, Trait, length_range
+from lms_desktop.school.years import ALL_COURSES, AddedScope, CourseScope, course_past_sql
 from lms_desktop.wire import Record, Since
+
+MAX_REQUESTED_COURSES = 500
+REQUEST_LIFETIME_MS = 30 * DAY
+"""For how long a request stays open even without stale items.
+
+Nodes cannot tell whether staff have also restored the student's overrides and autosaves.
+"""
+_RESTORED_COURSE_MARGIN_MS = 90 * DAY
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_rewrap_requests (
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    first_key INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (course, student)
+) WITHOUT ROWID;
+""")
 
 
 class ItemWrappedKey(Record):
@@ -60,6 +84,17 @@ class GroupRewrap(Command):
     student: Number
     group: Number
     wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
+
+
+class RewrapRequest(Command):
+    """Ask the staff of past courses to rewrap the author's items (current and former students).
+
+    It grants nothing: staff apps apply the same conditions as in a current course. The next reset ends it.
+    """
+
+    TRAITS = Trait.BOOKKEEPING
+
+    courses: Annotated[tuple[Number, ...], length_range(1, MAX_REQUESTED_COURSES)]
 
 
 _ITEM_CHANGES = {
@@ -159,6 +194,25 @@ def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext)
     )
 
 
+@rule(
+    RewrapRequest,
+    830,
+    N_("{who} tried to request access to work of a finished year."),
+    N_("{who} requested access to their work of a finished year."),
+    since=3,
+)
+def _apply_rewrap_request(db: Database, command: RewrapRequest, ctx: CommandContext) -> RuleResult:
+    sql = "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?"
+    for course_id in command.courses:
+        require_row(db, Outcome.NOT_ENROLLED, sql, (course_id, ctx.author))
+    db.executemany(
+        "INSERT OR REPLACE INTO school_rewrap_requests "
+        "SELECT ?, person, first_key, ? FROM school_people WHERE person = ?",
+        [(course_id, ctx.timestamp, ctx.author) for course_id in command.courses],
+    )
+    return RuleResult((command.courses,), Changes.GRADES, student=ctx.author)
+
+
 class StaleItemRow(EncryptedRow):
     """An item whose key is wrapped for an outdated recipient key.
 
@@ -221,7 +275,8 @@ class PendingRewrapRow(Row):
 def _stale_sql(course: str, student: str, key: str) -> str:
     """Return a FROM clause: the unerased items ``i`` that are wrapped for a key generation before `key`."""
     return f"""FROM school_item_recipients r CROSS JOIN school_items i ON i.item = r.item
-        WHERE r.recipient = {student} AND r.key < {key} AND r.wrapped_key <> x'00' AND i.course = {course}"""
+        WHERE r.recipient = {student} AND r.item_course = {course} AND r.key < {key}
+            AND r.wrapped_key <> x'00'"""
 
 
 def _outside_group_sql(student: str, group: str) -> str:
@@ -307,8 +362,22 @@ def list_grouped_students(db: Database, course: int) -> list[GroupedStudentRow]:
     return fetch_rows(GroupedStudentRow, db.execute(_GROUPED, {"course": course}))
 
 
-_MAY_HAVE_STALE_ITEMS = f"""(p.first_key > 1 OR EXISTS (
-    SELECT 1 FROM school_item_recipients w WHERE w.recipient = p.person AND w.key = {NO_KEYS}))"""
+def _has_stale_items_sql(course: str) -> str:
+    return f"EXISTS (SELECT 1 {_stale_sql(course, 'p.person', 'p.first_key')})"
+
+
+def _may_need_rewrap_sql(course: str) -> str:
+    """Return an SQL condition: person ``p`` has stale items in a course, or may have stale autosaves.
+
+    A reset that long precedes the course has left nothing in it. The margin is for a course that was restored
+    after a disaster recovery, and is therefore older than its timestamp.
+    """
+    return f"""({_has_stale_items_sql(course)} OR p.first_key > 1 AND EXISTS (
+        SELECT 1 FROM school_person_keys y CROSS JOIN school_courses o ON o.course = {course}
+        WHERE y.person = p.person AND y.key = p.first_key
+            AND y.timestamp > o.timestamp - {_RESTORED_COURSE_MARGIN_MS}))"""
+
+
 _KEY_HOLDERS = f"""
 SELECT p.person AS student, p.name, p.key - p.first_key AS passphrase_changes,
     (SELECT count(*) {_stale_sql(":course", "p.person", "p.first_key")}) AS items,
@@ -325,7 +394,7 @@ JOIN school_invitations v ON v.invitation = (
     SELECT max(i.invitation) FROM school_invitations i
     WHERE i.person = p.person AND i.state = {InvitationState.USED:d})
 JOIN school_people a ON a.person = v.author
-WHERE {_MAY_HAVE_STALE_ITEMS} OR p.person IN (SELECT value FROM json_each(:others))
+WHERE {_may_need_rewrap_sql(":course")} OR p.person IN (SELECT value FROM json_each(:others))
 ORDER BY p.name, p.person
 """
 
@@ -337,7 +406,7 @@ def list_stale_students(
     """Return current and former students, and key holders, with items wrapped for old keys, sorted by name.
 
     Members listed in `others` are included even without such items, provided that they have keys. So are
-    those who were reinvited after `reset_since`, in Unix ms.
+    those who were reinvited after `reset_since`, in Unix ms, unless that was long before the course began.
     """
     params = {
         "course": course,
@@ -354,7 +423,7 @@ FROM school_people p
 JOIN school_enrolments e ON e.student = p.person
 JOIN school_courses k ON k.course = e.course
 JOIN school_revisions c ON c.revision = k.revision
-WHERE p.person = :student AND {_MAY_HAVE_STALE_ITEMS} ORDER BY c.title, e.course
+WHERE p.person = :student AND {_has_stale_items_sql("e.course")} AND {{scope}} ORDER BY c.title, e.course
 """
 _STAFF = """
 SELECT p.name FROM school_staff s
@@ -365,10 +434,60 @@ WHERE s.course = ? AND s."group" = 0 ORDER BY p.name, p.person
 
 
 @query(remote=Remote("student", rows=Scope.COURSE))
-def list_pending_rewraps(db: Database, student: int) -> list[PendingRewrapRow]:
+def list_pending_rewraps(
+    db: Database, student: int, scope: AddedScope = ALL_COURSES
+) -> list[PendingRewrapRow]:
     """Return the courses in which staff have yet to rewrap a student's items for their current key."""
+    sql = _PENDING_REWRAPS.format(scope=scope.sql("e.course"))
     return [
         PendingRewrapRow(course, title, items, tuple(name for (name,) in db.execute(_STAFF, (course,))))
-        for course, title, items in db.execute(_PENDING_REWRAPS, {"student": student}).fetchall()
-        if items
+        for course, title, items in db.execute(sql, {"student": student}).fetchall()
     ]
+
+
+class PastRewrapRow(Row):
+    """The IDs of a past course, and of a person whose keys in it may need rewrapping."""
+
+    course: int
+    student: int
+
+
+@query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
+def list_unrequested_rewraps(db: Database, student: int, now: int, scope: CourseScope) -> list[PastRewrapRow]:
+    """Return the past courses for which a student should send a `RewrapRequest` at `now` (Unix ms)."""
+    sql = f"""
+        SELECT e.course, e.student FROM school_people p CROSS JOIN school_enrolments e ON e.student = p.person
+        WHERE p.person = ? AND {scope.sql("e.course")} AND {course_past_sql("e.course")}
+            AND {_may_need_rewrap_sql("e.course")} AND NOT EXISTS (
+                SELECT 1 FROM school_rewrap_requests q WHERE q.course = e.course AND q.student = e.student
+                    AND q.first_key = p.first_key AND q.timestamp > ?)
+        LIMIT {MAX_REQUESTED_COURSES}"""
+    return fetch_rows(PastRewrapRow, db.execute(sql, (student, now - REQUEST_LIFETIME_MS)))
+
+
+@query
+def list_due_past_rewraps(db: Database, person: int, now: int) -> list[PastRewrapRow]:
+    """Return whose keys an instructor's app should rewrap in their past courses at `now` (Unix ms).
+
+    A request stays open for as long as it has stale items, so it also reaches a teacher's successor.
+    """
+    is_stale = _has_stale_items_sql("f.course")
+    sql = f"""
+        WITH taught AS MATERIALIZED (
+            SELECT s.course FROM school_staff s
+            WHERE s.person = ? AND s."group" = 0 AND {course_past_sql("s.course")})
+        SELECT f.course, p.person AS student FROM taught f
+        CROSS JOIN school_rewrap_requests q ON q.course = f.course
+        CROSS JOIN school_people p ON p.person = q.student AND p.first_key = q.first_key
+        WHERE q.timestamp > ? OR {is_stale}
+        UNION
+        SELECT f.course, p.person FROM taught f
+        CROSS JOIN school_enrolments e ON e.course = f.course
+        CROSS JOIN school_people p ON p.person = e.student AND p.encryption NOT NULL
+        WHERE f.course IN (SELECT course FROM school_tutor_group_history) AND {is_stale}
+        UNION
+        SELECT f.course, p.person FROM taught f
+        CROSS JOIN school_staff s ON s.course = f.course AND s."group" = 0
+        CROSS JOIN school_people p ON p.person = s.person AND p.encryption NOT NULL
+        WHERE {is_stale}"""
+    return fetch_rows(PastRewrapRow, db.execute(sql, (person, now - REQUEST_LIFETIME_MS)))

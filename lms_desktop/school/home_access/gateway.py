@@ -3,7 +3,6 @@
 Policies are applied here, in the node, so that permissions and rows come from one state of the ledger.
 """
 
-from types import GenericAlias
 from typing import Annotated, Any, Final
 
 from msgspec.structs import replace
@@ -53,7 +52,7 @@ def authorise_query(student: int, name: str, encoded: bytes) -> dict[str, Any] |
     spec = QUERIES.get(name)
     if spec is None or spec.remote is None:
         return None
-    values = decode(GenericAlias(tuple, spec.arguments), encoded, limit=len(encoded))
+    values = spec.decode_arguments(encoded)
     arguments = dict(zip(list(spec.signature.parameters)[1:], values, strict=True))
     if not (spec.remote.accepts(student, arguments) and all(map(_is_bounded, values))):
         return None

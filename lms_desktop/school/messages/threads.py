@@ -64,6 +64,7 @@ from lms_desktop.school.schema import (
     without_content,
 )
 from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
+from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.trust.tutor_messages import FileIndex, MediaOffset
 from lms_desktop.wire import Record, Since, decode
 
@@ -731,9 +732,9 @@ def list_threads(db: Database, course: int, person: int) -> list[ThreadRow]:
 
 # As at school, students keep their threads when an assignment is archived or they leave the course.
 @query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
-def list_student_threads(db: Database, student: int) -> list[ThreadRow]:
-    """Return up to `MAX_THREADS` of a student's threads in all courses, most recently active first."""
-    return _select_threads(db, "q.student = ?", _RECENT_FIRST, student)
+def list_student_threads(db: Database, student: int, scope: AddedScope = ALL_COURSES) -> list[ThreadRow]:
+    """Return up to `MAX_THREADS` of a student's threads, most recently active first."""
+    return _select_threads(db, f"q.student = ? AND {scope.sql('q.course')}", _RECENT_FIRST, student)
 
 
 @query

@@ -4,6 +4,7 @@ from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.schema import Database
+from lms_desktop.school.years import CURRENT_COURSES
 
 
 class UnreadScriptRow(Row):
@@ -28,7 +29,7 @@ def list_unread_scripts(db: Database, student: int) -> list[UnreadScriptRow]:
 
     A script without pages, which records an absence, is left out.
     """
-    sql = """
+    sql = f"""
         SELECT u.*, r.title, c.title AS course_title, EXISTS (
             SELECT 1 FROM school_items i CROSS JOIN school_seen_records s ON s.item = i.item
             WHERE i.student = :student AND i.course = u.course AND i.assignment = u.assignment
@@ -36,7 +37,8 @@ def list_unread_scripts(db: Database, student: int) -> list[UnreadScriptRow]:
         FROM (
             SELECT d.item, d.course, d.assignment, d.released_at, d.linked_bytes, max(d.position) AS position
             FROM school_items i CROSS JOIN school_records d ON d.item = i.item AND d.is_released
-            WHERE i.student = :student AND i.type = :type GROUP BY d.assignment
+            WHERE i.student = :student AND i.course IN {CURRENT_COURSES.enrolments_sql(student)}
+                AND i.type = :type GROUP BY d.assignment
         ) u
         CROSS JOIN school_assignments a ON a.assignment = u.assignment AND NOT a.archived
         CROSS JOIN school_courses k ON k.course = u.course AND NOT k.archived

@@ -42,6 +42,7 @@ from lms_desktop.school.submissions.work_status import (
     WorkStatus,
     work_status,
 )
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, AddedScope
 from lms_desktop.wire import Since
 
 register_tables("""
@@ -459,13 +460,14 @@ def _absences(row: dict[str, Any]) -> deadlines.Absences:
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_statuses(
-    db: Database, student: int, accommodations: Accommodations = ()
+    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
 ) -> list[SubmissionStatusRow]:
     """Return a student's status in every assignment, without draft grades.
 
     For courses that they have left, only assignments with a submission or a released grade are included.
     """
     where = "e.student = ? AND (e.active OR t.submission IS NOT NULL OR t.released IS NOT NULL)"
+    where += f" AND {scope.sql('e.course')}"
     return _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
 
 
@@ -508,7 +510,9 @@ def list_gradebook_statuses(
 
 
 _TAUGHT = f"""
-        AND a.course IN (SELECT l.course FROM school_staff l WHERE l.person = ?)
+        AND a.course IN (
+            SELECT l.course FROM school_staff l CROSS JOIN school_courses o ON o.course = l.course
+            WHERE l.person = ? AND NOT o.archived)
         AND {can_view_student_sql("e.course", "e.student")}
 """
 
@@ -523,16 +527,18 @@ def list_outstanding_assignments(
     grade is a zero. Screens therefore call the client's `load_to_do`.
     """
     where = "e.student = ? AND e.active AND (t.submission IS NULL OR u.resubmit = t.submission)"
+    where += f" AND {CURRENT_COURSES.sql('e.course')}"
     rows = _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
     return sorted((row for row in rows if row.status_at(now).is_to_do), key=lambda row: row.due)
 
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_graded_assignments(
-    db: Database, student: int, accommodations: Accommodations = ()
+    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
 ) -> list[SubmissionStatusRow]:
     """Return a student's assignments that have a released grade, most recently released first."""
-    where = "e.student = ? AND t.released IS NOT NULL"
+    # A plain NOT NULL would let SQLite start from the student's statuses of all years.
+    where = f"e.student = ? AND coalesce(t.released, 0) AND {scope.sql('e.course')}"
     statuses = _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
     return sorted(statuses, key=lambda status: status.released_at or 0, reverse=True)
 

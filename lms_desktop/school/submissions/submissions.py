@@ -71,6 +71,7 @@ from lms_desktop.school.submissions.submission_status import (
     SUBMITTED_SQL,
 )
 from lms_desktop.school.year_archives import archive_year_sql
+from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.trust.receipts import required_attestations
 from lms_desktop.wire import Since
 
@@ -697,10 +698,13 @@ def list_submissions_by_id(db: Database, submissions: Numbers) -> list[Submissio
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_submissions(
-    db: Database, student: int, accommodations: Accommodations = ()
+    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
 ) -> list[SubmissionRow]:
-    """Return every version that a student has submitted in any course, newest first, except rejected ones."""
-    where = f"s.student = ? AND {ADMITTED_SQL} ORDER BY s.position DESC"
+    """Return every version that a student has submitted, newest first, except rejected ones."""
+    where = f"""s.submission IN (
+        SELECT v.submission FROM school_assignments b
+        CROSS JOIN school_submissions v ON v.assignment = b.assignment AND v.student = ?
+        WHERE b.course IN {scope.enrolments_sql(student)}) AND {ADMITTED_SQL} ORDER BY s.position DESC"""
     return _select_submissions(db, accommodations, where, student)
 
 

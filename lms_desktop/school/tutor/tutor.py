@@ -521,7 +521,7 @@ def list_conversation_exchanges(db: Database, conversation: bytes) -> list[Excha
 
 
 def _is_assigned(viewer: Viewer, row: DocumentRow) -> bool:
-    return row.kind is not DocumentKind.ASSIGNMENT or row.document in viewer.assignments
+    return row.kind is not DocumentKind.ASSIGNMENT or viewer.sees_assignment(row.document)
 
 
 @query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE, where=_is_assigned))

@@ -24,9 +24,11 @@ from lms_desktop.client.gradebook.explanation import (
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, report_name
 from lms_desktop.client.gradebook.terms import narrow_to_term
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.years import CourseScope
 from lms_desktop.views.grade_changes.change_history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports
 from lms_desktop.views.gradebook.grade_transfers import OfferGradesDialog
@@ -121,6 +123,7 @@ class CourseGradesPage(Page):
 
     async def load(self) -> None:
         """Load the student's grades and total."""
+        await request_rewraps(self.session, CourseScope(course=self._course))
         book = await load_gradebook(self.session, course=self._course, student=self._student, former=True)
         if not book.lines:
             raise InvalidInputError(_("This student is no longer in the course."))

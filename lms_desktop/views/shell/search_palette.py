@@ -8,11 +8,13 @@ from functools import cache, partial
 
 from PySide6.QtCore import QEvent, QObject, QSize, Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client import search as api
+from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.help.guides import GuideSection, list_sections
 from lms_desktop.views.help.topics import SEARCHED_GUIDES
@@ -20,7 +22,7 @@ from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.search_commands import PaletteItem, load_commands
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import label, named, plain_tooltip
+from lms_desktop.views.widgets.common import hbox, label, named, plain_tooltip, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, request_help
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
@@ -91,7 +93,11 @@ class PaletteDialog(Dialog):
         self.list.setIconSize(QSize(18, 18))
         self.list.itemActivated.connect(lambda _item: self.submit())
         self._count = label("", "muted")
-        self.add(self.field, self.list, self._count)
+        text = _("Include finished years")
+        self._finished_years = named(QCheckBox(text), "palette.finished_years", text)
+        self._finished_years.hide()
+        self._finished_years.toggled.connect(lambda: self.tasks.start(self._load(), key="load"))
+        self.add(self.field, self.list, wrap_layout(hbox(self._count, None, self._finished_years)))
         line = self.fontMetrics().lineSpacing() + 12
         self.list.setMinimumHeight(VISIBLE_ROWS * line)
         self.on_submit = self._open_selected
@@ -106,7 +112,9 @@ class PaletteDialog(Dialog):
 
     async def _load(self) -> None:
         self._commands = await load_commands(self.parentWidget(), self._context)
-        self._entries = await api.build_index(self._session)
+        self._finished_years.setVisible(any(year.finished for year in await load_years(self._session)))
+        scope = ALL_COURSES if self._finished_years.isChecked() else CURRENT_COURSES
+        self._entries = await api.build_index(self._session, scope)
         self._update_results(keep=self.selected)
         self._help = await asyncio.to_thread(_load_help_index, self._session.person.role)
         self._update_results(keep=self.selected)

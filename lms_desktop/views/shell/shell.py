@@ -562,7 +562,8 @@ class Shell(QWidget):
         if self._node_status is None:
             self._cover.show_status(await self.session.status())
         courses = await self._change_filter.load_courses()
-        self.sidebar.set_courses([row for row in courses if row.is_listed])
+        listed = [row for row in courses if row.is_listed]
+        self.sidebar.set_courses(listed, has_past=self._change_filter.has_past_courses)
         self.sidebar.show_transcripts(is_keeper=await is_records_keeper(self.session))
         self._update_title()
         await self.session.wait_for_keys()  # do not notify, sign or store anything before authentication

@@ -151,6 +151,7 @@ class Sidebar(QFrame):
         self._items: dict[tuple[str, int], QPushButton] = {}
         self._titles: dict[QPushButton, str] = {}
         self.badges = {name: badge(0) for name, *_texts in NAV_ITEMS[role]}
+        self._has_past = False
         self._listed_courses: Sequence[CourseRow] | None = None
         self._course_box = vbox(gap=2)
         self._courses = wrap_layout(self._course_box)
@@ -203,11 +204,12 @@ class Sidebar(QFrame):
         if item := self._items.get(("transcripts", 0)):
             item.setVisible(is_keeper)
 
-    def set_courses(self, courses: Sequence[CourseRow]) -> None:
-        """List the user's active courses. Archived ones are reached through "All courses"."""
-        if courses == self._listed_courses:
+    def set_courses(self, courses: Sequence[CourseRow], *, has_past: bool) -> None:
+        """List the user's active courses. Archived and past ones are reached through "All courses"."""
+        if courses == self._listed_courses and has_past == self._has_past:
             return
         self._listed_courses = courses
+        self._has_past = has_past
         for key in [key for key in self._items if key[0] in ("course", "courses")]:
             del self._items[key]
         clear_layout(self._course_box)
@@ -215,13 +217,13 @@ class Sidebar(QFrame):
         active = [row for row in courses if not row.archived]
         if classes := [row for row in active if row.is_class_page]:
             self._add_section(ngettext("CLASS", "CLASSES", len(classes)), classes, "people")
-        if courses or self._role != Role.STUDENT:
+        if courses or has_past or self._role != Role.STUDENT:
             self._add_section(_("COURSES"), [row for row in active if not row.is_class_page], "book")
         self.fit_width(self.window().width())
         if self._role == Role.ADMINISTRATOR:
             for name in TEACHING_ITEMS:
                 self._items[name, 0].setVisible(any(row.teaches for row in courses if not row.archived))
-        if self._role != Role.STUDENT or any(course.archived for course in courses):
+        if self._role != Role.STUDENT or has_past or any(course.archived for course in courses):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
         self.set_current(self._current)
 

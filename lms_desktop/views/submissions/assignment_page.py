@@ -49,6 +49,7 @@ from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.school.years import CourseScope
 from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
@@ -291,7 +292,7 @@ class AssignmentPage(Page):
         else:
             self._late_policy_banner.set_message("")  # The submission panel says why not.
         self._conflict_banner.set_message(*version_notice(details))
-        self._rewrap_banner.refresh()
+        self._rewrap_banner.refresh(CourseScope(course=details.row.course))
         has_files = content.files is not None
         self._text.course = details.row.course
         self._text.set_text(

@@ -6,8 +6,10 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
+from PySide6.QtCore import QSignalBlocker
 from PySide6.QtGui import QResizeEvent
 
+from lms_desktop.client.courses.years import load_own_periods
 from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
@@ -28,6 +30,7 @@ from lms_desktop.client.submissions.student_assignment import (
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.work_status import WorkState
+from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
@@ -76,6 +79,12 @@ class MyWorkPage(Page):
         self._entries: Sequence[api.StudentGradeEntry] = ()
         self._submissions: Sequence[SubmissionEntry] = ()
         self._versions = VersionPanel(self, self._files)
+        self._periods: dict[CourseScope, str] = {}
+        self._scope = CURRENT_COURSES
+        self.year = DropDown("grades.year", _("School year"))
+        self.year.elide_to(14)
+        self.year.hide()
+        self.year.currentIndexChanged.connect(self._choose_period)
         self.course = DropDown("grades.course", _("Filter by course"))
         self.course.addItem(_("All courses"), None)
         self.course.elide_to(14)
@@ -130,7 +139,7 @@ class MyWorkPage(Page):
         self._shown_cards: Sequence[OwnCard] = []
         content = wrap_layout(
             vbox(
-                hbox(label(_("My work"), "display"), None, self.course, export, self._cards),
+                hbox(label(_("My work"), "display"), None, self.year, self.course, export, self._cards),
                 splitter,
                 gap=14,
                 margins=(24, 16, 24, 12),
@@ -150,12 +159,30 @@ class MyWorkPage(Page):
         self._totals.setFixedHeight(min(needed, MAX_TOTALS_HEIGHT, self.height() // 3))
 
     async def load(self) -> None:
-        """Load the student's grades, submissions and totals."""
-        self._show_history(await load_submission_history(self.session))
-        self.show_grades(await api.load_own_grades(self.session))
-        self._rewrap_banner.refresh()
+        """Load the student's grades, submissions and totals of the chosen period, and all their cards."""
+        self._show_periods(await load_own_periods(self.session))
+        self._show_history(await load_submission_history(self.session, self._scope))
+        self.show_grades(await api.load_own_grades(self.session, self._scope))
+        self._rewrap_banner.refresh(self._scope)
         self.tasks.start(self._load_totals(), key="totals")
         self._show_cards(await load_own_cards(self.session))
+
+    def _show_periods(self, periods: dict[CourseScope, str]) -> None:
+        if periods == self._periods:
+            return
+        self._periods = periods
+        scopes = list(periods)
+        if self._scope not in periods:
+            self._scope = scopes[0]
+        with QSignalBlocker(self.year):
+            self.year.clear()
+            self.year.addItems(list(periods.values()))
+            self.year.setCurrentIndex(scopes.index(self._scope))
+        self.year.setVisible(scopes != [CURRENT_COURSES])
+
+    def _choose_period(self, index: int) -> None:
+        self._scope = list(self._periods)[index]
+        self.refresh()
 
     def _show_history(self, history: SubmissionHistory) -> None:
         self._submissions = history.entries
@@ -207,7 +234,7 @@ class MyWorkPage(Page):
                 accessible_name=", ".join(filter(None, (own.title, own.total, own.terms))),
                 on_click=partial(self.context.navigate, Route("course_grades", own.course.course, own.title)),
             )
-            for number, own in enumerate(await load_own_totals(self.session))
+            for number, own in enumerate(await load_own_totals(self.session, self._scope))
         ]
         clear_layout(self._totals.body)
         self._totals.setVisible(bool(rows))

@@ -17,6 +17,7 @@ from lms_desktop.client.audit.rejections import list_unrecorded_rejections, load
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
@@ -28,6 +29,7 @@ from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, Outb
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import outcome_message
+from lms_desktop.school.years import CourseScope
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, ElidedLabel, EmptyState, hbox, label, restyle, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -326,13 +328,14 @@ class PendingRewrapBanner(Banner):
         self._context = context
         self._tasks = tasks
 
-    def refresh(self) -> None:
-        """Reload the pending items in the background."""
-        self._tasks.start(self._load(), key="awaited")
+    def refresh(self, scope: CourseScope) -> None:
+        """Reload the pending items in the background, and request those of past courses."""
+        self._tasks.start(self._load(scope), key="awaited")
 
-    async def _load(self) -> None:
+    async def _load(self, scope: CourseScope) -> None:
         session = self._context.session
-        pending = await list_pending_rewraps(session)
+        await request_rewraps(session, scope)
+        pending = await list_pending_rewraps(session, scope)
         self.set_message(pending_rewrap_text(pending, session.person.key), "warning")
 
 

@@ -11,6 +11,7 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time
 from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels, partners
@@ -22,6 +23,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.receipts import ArrivalReceipt
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
@@ -71,6 +73,8 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
     )
     files = FilesAddress(Origin.ATTACHMENTS, details.row.assignment)
     await offline.record_listing(app, files, details.row.content)
+    if details.deadline.status.is_inactive:
+        await request_rewraps(session, CourseScope(course=details.row.course))
     if details.row.content.kind.has_posts:
         return _topic_screen(details, rubric, session.zone, is_grade_first=is_grade_first)
     grade = details.grade

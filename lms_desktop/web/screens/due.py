@@ -30,6 +30,7 @@ from lms_desktop.school.submissions.submission_status import (
     list_graded_assignments,
 )
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,
@@ -69,16 +70,16 @@ async def show(app: App) -> Element:
     zone = session.zone
     notices, accommodations, received, courses, recent, replies = await asyncio.gather(
         load_author_notices(session),
-        load_accommodations(session),
+        load_accommodations(session, CURRENT_COURSES),
         list_received(session),
-        session.query(list_courses, student),
+        session.query(list_courses, student, scope=CURRENT_COURSES),
         list_recent_announcements(session),
         session.query(list_unread_replies, student),
     )
     cards, outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
         list_new_cards(session),
         load_to_do(session, now, accommodations),
-        session.query(list_graded_assignments, student, accommodations),
+        session.query(list_graded_assignments, student, accommodations, scope=CURRENT_COURSES),
         session.query(list_unread_topic_replies, student),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
         _list_returned(session),

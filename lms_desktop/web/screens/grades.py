@@ -4,6 +4,7 @@ import asyncio
 
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.years import load_own_periods
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import (
@@ -19,6 +20,7 @@ from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading import own_grades
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.grading.rubric_text import (
     describe_adjustment,
     format_criterion_score,
@@ -26,6 +28,7 @@ from lms_desktop.client.grading.rubric_text import (
 )
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade
 from lms_desktop.i18n import _
+from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
@@ -53,11 +56,20 @@ from lms_desktop.web.screens.files import FilesAddress, Origin, list_files
 from lms_desktop.web.screens.report_cards import list_cards
 
 
-async def show_all(app: App) -> Element:
+async def show_all(app: App, year: int = 0) -> Element:
+    """List the grades of the finished year with the ID `year`, or else of the default period."""
     session = await app.session()
-    entries, received, cards = await asyncio.gather(
-        own_grades.load_own_grades(session), list_received(session), list_cards(session)
+    scope = _scope_of(year)
+    periods, entries, received, cards = await asyncio.gather(
+        load_own_periods(session),
+        own_grades.load_own_grades(session, scope),
+        list_received(session),
+        list_cards(session),
     )
+    if scope not in periods:
+        scope = next(iter(periods))
+        entries = await own_grades.load_own_grades(session, scope)
+    await request_rewraps(session, scope)
 
     def grade_row(entry: own_grades.StudentGradeEntry) -> Element:
         badge = (
@@ -70,12 +82,28 @@ async def show_all(app: App) -> Element:
     newest = sorted(entries, key=lambda entry: entry.released_at or 0, reverse=True)
     listed = rows(_("Assignments"), map(grade_row, newest))
     listed = listed or empty("grades", _("Grades will appear here once released."))
-    return screen(_("Grades"), cards, part("grades.totals", "changed"), listed)
+    others = [
+        link_button(name, link("grades", period.year) if period.year else link("grades"))
+        for period, name in periods.items()
+        if period != scope
+    ]
+    return screen(
+        _("Grades"),
+        h("div.actions", others) if others else None,
+        cards,
+        part("grades.totals", "changed", year=str(scope.year)),
+        listed,
+        subtitle=periods[scope] if scope.year else "",
+    )
 
 
-async def totals(app: App) -> Element | None:
+def _scope_of(year_id: int) -> CourseScope:
+    return CourseScope(year=year_id) if year_id else CURRENT_COURSES
+
+
+async def totals(app: App, *, year: str = "0") -> Element | None:
     entries = []
-    for own in await load_own_totals(await app.session()):
+    for own in await load_own_totals(await app.session(), _scope_of(int(year))):
         href = link("course-grades", own.course.course)
         colour = course_class(own.course.course, own.course.content.colour)
         entries.append(row(own.title, own.terms, href, "grades", h("strong", own.total), colour=colour))
@@ -83,7 +111,10 @@ async def totals(app: App) -> Element | None:
 
 
 async def show_course(app: App, course: int) -> Element:
-    book = await load_gradebook(await app.session(), course=course, former=True)
+    session = await app.session()
+    book = await load_gradebook(session, course=course, former=True)
+    if book.course.finished:
+        await request_rewraps(session, CourseScope(course=course))
     if not book.lines:
         raise not_found_error()
     line = book.lines[0]

@@ -51,7 +51,7 @@ class FakeSession:
         monkeypatch.setattr(lost_submissions, "fetch_raw_receipt", self.fetch_raw_receipt)
         monkeypatch.setattr(claims, "send_claim", self.send_claim)
 
-    async def query(self, query: Any, *_arguments: object) -> list[Any]:
+    async def query(self, query: Any, *_arguments: object, **_options: object) -> list[Any]:
         return {
             "list_epochs": [SimpleNamespace(position=position) for position in self.epoch_starts],
             "list_student_submissions": [

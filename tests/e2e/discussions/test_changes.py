@@ -70,14 +70,14 @@ async def test_a_student_who_leaves_while_keys_are_shared_reads_no_later_post(
     other_computer = await sign_in(classroom.school, staff.person.username)
     query = Session.query
 
-    async def query_after_changes(session: Session, function: Any, *arguments: Any) -> Any:
+    async def query_after_changes(session: Session, function: Any, *arguments: Any, **options: Any) -> Any:
         if function is interrupted:
             monkeypatch.undo()
             await course.unenrol(classroom.admin, course=classroom.course, student=leaver.person.number)
             await post(stayer, topic, "After")
             if function is list_course_topic_keys:
                 await Rewrapper(other_computer).run()
-        return await query(session, function, *arguments)
+        return await query(session, function, *arguments, **options)
 
     monkeypatch.setattr(Session, "query", query_after_changes)
     await Rewrapper(staff).run()

@@ -326,8 +326,8 @@ def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
 ) -> None:
     session, run_query = classroom.instructor, classroom.instructor.query
 
-    async def query_then_save(query: Any, *arguments: Any) -> Any:
-        result = await run_query(query, *arguments)
+    async def query_then_save(query: Any, *arguments: Any, **options: Any) -> Any:
+        result = await run_query(query, *arguments, **options)
         if query is interrupted:
             monkeypatch.setattr(session, "query", run_query)
             await apply_items(session, (await rows(classroom))[0], STRONG)

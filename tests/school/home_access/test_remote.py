@@ -19,9 +19,10 @@ def test_a_former_student_sees_only_the_assignments_that_they_submitted(classroo
     world, ann = classroom.world, classroom.ann
     other = world.add_assignment(classroom.instructor, classroom.course)
     world.accept(ann, world.make_submission(classroom.assignment))
-    assert Viewer(world.db, ann).assignments == {classroom.assignment, other}
+    both = (classroom.assignment, other)
+    assert all(map(Viewer(world.db, ann).sees_assignment, both))
     world.accept(classroom.instructor, CourseUnenrol(classroom.course, (ann,)))
-    assert Viewer(world.db, ann).assignments == {classroom.assignment}
+    assert set(filter(Viewer(world.db, ann).sees_assignment, both)) == {classroom.assignment}
 
 
 class WorkRow(Row):

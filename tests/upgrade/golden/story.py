@@ -110,6 +110,7 @@ from lms_desktop.school.gradebook.gradebook import (
     SchemeConflictClosed,
     TermOverride,
 )
+from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, SchoolEdit, Void
@@ -670,6 +671,7 @@ class Story:
         await save_group(
             self.staff, course=self.course, group=None, title="Lab", students=[yusuf], assistants=[assistant]
         )
+        await self.yusuf.send(RewrapRequest((self.course,)), label="")
         rewrapper = Rewrapper(self.staff)
         for approval in await rewrapper.pending_approvals():
             await rewrapper.approve(approval)

@@ -30,6 +30,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
@@ -48,7 +49,7 @@ from lms_desktop.school.deadlines import from_local
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
-from lms_desktop.school.years import SchoolYear
+from lms_desktop.school.years import ALL_COURSES, SchoolYear
 from tests.e2e.gradebook.model.years import actions, classwork
 from tests.e2e.gradebook.model.years.actions import (
     ADMINISTRATOR,
@@ -306,6 +307,9 @@ class Driver:
         await self._accept(action.person, await accounts.reset(self.admin, person.username))
         if person.role is not Role.STUDENT:
             await self._give_keys(action.person, action.person)
+        else:  # The student opens every finished year.
+            await request_rewraps(self.sessions[action.person], ALL_COURSES)
+            await settle_outbox(self.sessions[action.person])
         if await class_teachers.is_records_keeper(self.sessions[action.person]):
             await self.perform(actions.SetRecordsKeeper(action.person))
         await self._rewrap()
