@@ -144,7 +144,12 @@ class _Exporter:
         kept = tuple(item for item in items if not item.is_skipped)
         writer = CartridgeWriter(
             CourseModel(
-                self._plan.course.content.title, kept, questions, self._images, replace(scheme, rules=rules)
+                self._plan.course.content.title,
+                kept,
+                questions,
+                self._images,
+                replace(scheme, rules=rules),
+                locale=self._bank.locale.tag,
             )
         )
         for name, content in await asyncio.to_thread(list, writer.documents()):

@@ -50,6 +50,7 @@ from lms_desktop.import_export.courses.entries import dropped_settings
 from lms_desktop.import_export.courses.model import CourseItem, CourseModel, Kind, about, renumber_questions
 from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
 from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
 from lms_desktop.school.courses.assignments import SubmissionType, list_assignments
@@ -136,7 +137,7 @@ class CourseImport:
             (question.report_row, index in self._question_ids)
             for index, question in enumerate(self._model.questions)
         ]
-        notes = self._model.notes
+        notes = self._model.notes + _number_format_notes(self._model, self._bank.locale)
         has_draft_rubrics = any(item.rubric and item.draft_reason for item in self._model.items)
         if has_draft_rubrics and self._session.rules_version < 2:
             notes += (_("Rubrics are not encrypted, even for drafts. Check that they contain no answers."),)
@@ -535,6 +536,22 @@ def _sections(model: CourseModel) -> dict[int, int | None]:
             section = item.plan_id
         sections[item.plan_id] = section
     return sections
+
+
+def _number_format_notes(model: CourseModel, target: Locale) -> tuple[str, ...]:
+    """Warn if a number that a student copies from a question could have another value in `target`."""
+    source = get_locale(model.locale)
+    if not (model.question_count and source.tag) or _sample_number(source) == _sample_number(target):
+        return ()
+    note = _(
+        "These questions were written for numbers like {source}, but this course uses {target}. Check the "
+        "numbers in their text, or choose {locale} in Edit course. Answer keys keep their values."
+    )
+    return (note.format(source=_sample_number(source), target=_sample_number(target), locale=source.title),)
+
+
+def _sample_number(locale: Locale) -> str:
+    return f"1{locale.group}234{locale.decimal}5"
 
 
 def _settings(scheme: GradingScheme) -> GradingScheme:

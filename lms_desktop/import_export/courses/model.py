@@ -14,6 +14,7 @@ from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import N_, _
 from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.locales import LocaleTag
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Link, PageText
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -146,6 +147,7 @@ class CourseModel(Struct, frozen=True, omit_defaults=True):
         scheme: Its rules name items by plan ID.
         notes: Problems and changes that concern no single item.
         is_folder: It was made from plain files instead of an export.
+        locale: The locale in which its quizzes read numbers, or "" if the source does not declare one.
     """
 
     title: Title
@@ -155,6 +157,7 @@ class CourseModel(Struct, frozen=True, omit_defaults=True):
     scheme: GradingScheme
     notes: tuple[str, ...] = ()
     is_folder: bool = False
+    locale: LocaleTag = ""
 
     @property
     def question_count(self) -> int:

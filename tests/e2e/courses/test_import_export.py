@@ -52,6 +52,7 @@ from tests.support.course_exports import (
 )
 from tests.support.course_imports import import_new, read, titles
 from tests.support.disk_scan import find_secrets
+from tests.support.scheduled_quizzes import WATER
 
 
 @pytest.fixture
@@ -418,5 +419,26 @@ def test_an_import_does_not_repeat_a_category(classroom: Classroom, tmp_path: Pa
         await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions())
         scheme = await load_scheme(classroom.instructor, classroom.course)
         assert [category_name(each).lower() for each in scheme.categories].count("assignments") == 1
+
+    asyncio.run(scenario())
+
+
+def test_an_import_warns_if_the_course_reads_numbers_differently(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    staff = classroom.instructor
+
+    async def new_course(locale: str) -> int:
+        return (await create_course(staff, replace(COURSE, locale=locale))).record_id
+
+    async def scenario() -> None:
+        spanish = await new_course("es_ES")
+        await ItemBank(staff, spanish).add([WATER])
+        await export_course(staff, course=spanish, path=tmp_path / "course.imscc")
+        source = await read(tmp_path / "course.imscc")
+        brazilian = await CourseImport(staff, await new_course("pt_BR"), source).preview()
+        assert brazilian.notes == ()
+        mexican = await CourseImport(staff, await new_course("es_MX"), source).preview()
+        assert "numbers like 1.234,5, but this course uses 1,234.5" in " ".join(mexican.notes)
 
     asyncio.run(scenario())
