@@ -29,6 +29,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import (
     as_assignment,
     build_key,
+    delay_until_opening,
     delete_quiz_draft,
     publish_quiz_draft,
 )
@@ -141,12 +142,12 @@ async def schedule_items(
 async def _publish_quiz(
     bank: ItemBank, item: PlanItem, publish_at: int | None = None
 ) -> list[tuple[str, str]]:
-    """Publish or schedule a quiz, and return `BulkResult.notes` about the questions that it shares."""
+    """Publish or schedule a quiz, and return `BulkResult.notes` about how its questions were protected."""
     assert item.quiz_draft is not None
+    draft = item.quiz_draft.content
     review = SharingReview()
-    await publish_quiz_draft(
-        bank, item.plan_id, item.quiz_draft.content, publish_at=publish_at, review=review
-    )
+    publish_at = await delay_until_opening(bank.session, draft, publish_at, review.notes)
+    await publish_quiz_draft(bank, item.plan_id, draft, publish_at=publish_at, review=review)
     return [(item.title, " ".join(review.notes))] if review.notes else []
 
 

@@ -34,7 +34,12 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import (
+    as_quiz_draft,
+    delay_until_opening,
+    publish_quiz_draft,
+    save_quiz_draft,
+)
 from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.quizzes.publishing import require_quiz_drafts
 from lms_desktop.client.records import load_copyable_records
@@ -190,7 +195,10 @@ async def _post_coursework(
             bank = ItemBank(session, target.course)
             review = SharingReview()
             quiz = draft.quiz_draft.content
-            await publish_quiz_draft(bank, draft.plan_id, quiz, None, copy.publish_at, review=review)
+            publish_at = copy.publish_at
+            if work.row is None:  # The questions of a published original are already on every computer.
+                publish_at = await delay_until_opening(session, quiz, publish_at, review.notes)
+            await publish_quiz_draft(bank, draft.plan_id, quiz, None, publish_at, review=review)
             note = " ".join([note, *review.notes])
         elif draft.draft:
             await _release(session, draft.draft, copy)

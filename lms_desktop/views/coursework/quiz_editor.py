@@ -12,6 +12,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import (
     as_assignment,
     build_key,
+    is_readable_before_opening,
     publish_quiz_draft,
     save_quiz_draft,
 )
@@ -33,6 +34,16 @@ from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 
 
+async def _ask_with_option(dialog: Dialog, name: str, text: str) -> bool:
+    """Show a dialog with a ticked check box, and return whether the user left it ticked."""
+    choices = [True]  # The check box is deleted with the dialog, so its states are noted here.
+    box = check_box(name, text, checked=True)
+    box.toggled.connect(choices.append)
+    dialog.add_pinned(box)
+    await dialog.ask()
+    return choices[-1]
+
+
 class _SharingPrompt(SharingReview):
     """Asks the author about shared questions. Declining cancels the calling task."""
 
@@ -49,13 +60,10 @@ class _SharingPrompt(SharingReview):
         texts += [each.describe(as_list=True) for each in shared]
         dialog.add(*(label(text, wrap=True, selectable=True) for text in texts))
         dialog.setAccessibleDescription(" ".join(texts))
-        choices = [True]  # The check box is deleted with the dialog, so its states are noted here.
-        if not all(each.other.is_revealed for each in shared):
-            box = check_box("shared_questions.leave_out", _("Leave them out of practice"), checked=True)
-            box.toggled.connect(choices.append)
-            dialog.add_pinned(box)
-        await dialog.ask()
-        return choices[-1]
+        if all(each.other.is_revealed for each in shared):
+            await dialog.ask()
+            return True
+        return await _ask_with_option(dialog, "shared_questions.leave_out", _("Leave them out of practice"))
 
 
 class QuizEditor(CourseworkEditor):
@@ -105,6 +113,22 @@ class QuizEditor(CourseworkEditor):
             await confirm_rescoring(self, self.page, results, results.with_settings(settings))
             await send(self.page, edit_quiz_settings(self.session, results.quiz, settings))
 
+    async def _confirm_publication_time(self, draft: QuizDraft, publish_at: int | None) -> int | None:
+        """Offer to delay publication until the quiz opens. Cancelling the dialog cancels the calling task."""
+        if not await is_readable_before_opening(self.session, draft, publish_at):
+            return publish_at
+        dialog = Dialog(
+            self, "early_questions", _("This quiz opens later"), _("Continue"), self.messages, risk="visible"
+        )
+        text = _(
+            "A published quiz is stored on students' computers, where a modified app could read its "
+            "questions before it opens. To list it earlier and keep them secret, use exam mode."
+        )
+        dialog.add(label(text, wrap=True))
+        dialog.setAccessibleDescription(text)
+        is_hidden = await _ask_with_option(dialog, "early_questions.hide", _("Hide the quiz until it opens"))
+        return draft.opens if is_hidden else publish_at
+
     async def save_unpublished(self, content: Assignment, rule: GradeItemRule, *, as_draft: bool) -> None:
         draft = replace(
             self._original,
@@ -122,6 +146,7 @@ class QuizEditor(CourseworkEditor):
         publish_at = self.audience.schedule.value()
         if not as_draft:
             published = as_assignment(draft, await self._build_key(), self.context.zone)
+            publish_at = await self._confirm_publication_time(draft, publish_at)
             await confirm_publication(
                 self, self.context, self.work.course, published, rule, publish_at, draft.students
             )

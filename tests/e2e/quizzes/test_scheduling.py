@@ -23,6 +23,7 @@ from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.inbox import load_inbox
@@ -52,7 +53,7 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from lms_desktop.wire import encode
-from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
+from tests.e2e.lab import COURSE, DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up
@@ -446,5 +447,42 @@ def test_recovery_restores_an_unpublished_and_rescheduled_quiz(tmp_path: Path) -
             own = await wait_for_lost_changes(staff, 8)
             assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
             assert await take(staff, classroom.students[0], number, "NH3") == (AMMONIA.text, 100)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_hidden"), [(QuizSettings(), True), (EXAM, False), (QuizSettings(practice=True), False)]
+)
+def test_publishing_from_the_plan_keeps_graded_questions_secret_until_the_quiz_opens(
+    classroom: Classroom, settings: QuizSettings, is_hidden: bool
+) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        bank, draft = await write_quiz(classroom, settings)
+        opens = await staff.now_ms() + HOUR_MS
+        await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
+        plan = await load_plan(staff, bank.course)
+        result = await bulk.publish_items(staff, plan, [await plan_item(staff, bank.course)])
+        assert result.failed == []
+        item = await plan_item(staff, bank.course)
+        assert item.scheduled_at == (opens if is_hidden else None)
+        assert bool(item.record) != is_hidden
+        assert bool(result.notes) == is_hidden
+
+    asyncio.run(scenario())
+
+
+def test_a_scheduled_copy_stays_secret_until_it_opens(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        bank, draft = await write_quiz(classroom)
+        opens = await staff.now_ms() + 2 * HOUR_MS
+        await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
+        other = (await course.create_course(staff, COURSE)).record_id
+        target = PostTarget(other, publish_at=opens - HOUR_MS)
+        await post_to_course(staff, course=bank.course, item=SLOT, target=target)
+        (posted,) = (await load_plan(staff, other)).items
+        assert posted.scheduled_at == pytest.approx(opens, abs=60_000)
 
     asyncio.run(scenario())

@@ -240,3 +240,23 @@ def test_formatting_is_disabled_in_an_accepted_answer_and_new_rows_move_no_butto
     for _row in range(12):
         omar.press("item_dialog.answers.add", settle=False)
     assert positions() == before
+
+
+@pytest.mark.parametrize("keeps_secret", [True, False])
+def test_a_quiz_that_opens_later_is_hidden_until_then_by_default(
+    omar: Actor, bank: ItemBank, keeps_secret: bool
+) -> None:
+    editor = open_new(omar, bank.course, "quiz")
+    omar.type("coursework.title", "Friday")
+    omar.press("coursework.opens")
+    opens = editor.details.opens.value()
+    switch_to(omar, Tab.QUESTIONS)
+    omar.press("coursework.pick")
+    omar.find("question_picker.questions").selectRow(1)
+    submit(omar, "question_picker")
+    omar.press("coursework.ok", settle=False)
+    omar.wait_for_text("before it opens")
+    omar.find("early_questions.hide").setChecked(keeps_secret)
+    submit(omar, "early_questions")
+    omar.wait_for_text("Scheduled for" if keeps_secret else "“Friday” published")
+    assert omar.page.work.scheduled_at == (opens if keeps_secret else None)

@@ -164,6 +164,40 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
     return replace(outline(draft, zone), due=draft.due or NO_DUE_DATE, points=points, scale=scale)
 
 
+async def is_readable_before_opening(session: Session, draft: QuizDraft, publish_at: int | None) -> bool:
+    """Return whether a modified app could read a graded quiz's questions before its opening date.
+
+    Publication gives every computer the key of the questions, except in exam mode and on paper. Scheduling
+    the quiz for its opening date prevents that.
+
+    Args:
+        publish_at: Unix time in ms, or None for now.
+    """
+    settings = draft.plan.settings
+    if draft.opens is None or settings.practice or settings.exam_mode or draft.is_on_paper:
+        return False
+    return draft.opens > max(publish_at or 0, await session.now_ms())
+
+
+async def delay_until_opening(
+    session: Session, draft: QuizDraft, publish_at: int | None, notes: list[str]
+) -> int | None:
+    """Return `publish_at`, or the opening date if the quiz `is_readable_before_opening`.
+
+    Args:
+        notes: Receives an explanation for the author if publication is delayed.
+    """
+    if not await is_readable_before_opening(session, draft, publish_at):
+        return publish_at
+    notes.append(
+        _(
+            "It is scheduled for its opening date, which keeps its questions secret. To show it earlier, "
+            "publish it from its editor."
+        )
+    )
+    return draft.opens
+
+
 async def publish_quiz_draft(
     bank: ItemBank,
     slot: int,
