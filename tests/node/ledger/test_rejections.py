@@ -40,6 +40,7 @@ from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.erasures import get_erasure_stamp, scheduled_erasures
 from lms_desktop.school.people.people import PersonInvite, PersonSetActive
 from lms_desktop.school.quizzes.quizzes import AttemptStart
+from lms_desktop.school.quotas import add_declared_bytes
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import is_erasable
 from lms_desktop.school.schema import Command, derive_record_id
@@ -254,6 +255,7 @@ def test_kept_work_stays_within_the_quota(room: Room) -> None:
     large = replace(room.work, size=limits.MAX_SUBMISSION_BYTES)
     room.accept(room.ann, room.work)
     room.db.execute("UPDATE school_submissions SET size = ?", (limits.STUDENT_QUOTA_BYTES - large.size,))
+    add_declared_bytes(room.db, room.ann, limits.STUDENT_QUOTA_BYTES - large.size)
     room.close()
     waiting = [room.sign(large), room.sign(large)]
     for envelope in waiting:
