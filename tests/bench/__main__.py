@@ -56,6 +56,7 @@ def main() -> int:
     parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
+    parser.add_argument("--aged", action="store_true", help="measure a five-year-old school (school_year)")
     parser.add_argument(
         "--folder",
         type=Path,
@@ -79,7 +80,7 @@ def main() -> int:
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:
-        options = [f"--{name}" for name in ("quick", "long", "frozen") if getattr(arguments, name)]
+        options = [f"--{name}" for name in ("quick", "long", "frozen", "aged") if getattr(arguments, name)]
         options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
@@ -95,6 +96,8 @@ def main() -> int:
         return 0
     bench_options = {"folder": arguments.folder} if arguments.folder else {}
     measure = module.measure_frozen if arguments.frozen else module.measure
+    if arguments.aged:
+        measure = module.measure_aged
     metrics: Mapping[str, float] = (
         module.measure_long() if arguments.long else measure(arguments.quick, **bench_options)
     )

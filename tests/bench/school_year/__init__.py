@@ -23,6 +23,8 @@ Metrics:
     member_boot_mb: The traffic until a member that was off for a day, such as a frozen computer, is current.
     guest_boot_mb: The same for a guest.
     member_disk_mb: The member's tables and log.
+
+With `--aged`, it compares a school's fifth year with its first. See `aged.py`.
 """
 
 import asyncio
@@ -40,6 +42,7 @@ from pathlib import Path
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.bench.against import ROOT
+from tests.bench.school_year import aged
 from tests.bench.school_year.builder import DUE_AFTER_MS, FULL, QUICK, YearSize, build_school
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
 from tests.support.fast_kdf import derive_quickly, use_kdf
@@ -58,6 +61,13 @@ def measure_frozen(quick: bool) -> Mapping[str, float]:
     isolated = ("unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh")
     command = (*isolated, sys.executable, "-m", f"{__name__}.frozen", *(["--quick"] if quick else []))
     return dict(json.loads(subprocess.check_output(command)))
+
+
+def measure_aged(quick: bool) -> Mapping[str, float]:
+    """Return the metrics of `aged.py`."""
+    use_kdf(derive_quickly)
+    with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
+        return asyncio.run(aged.measure_ages(Path(scratch), aged.QUICK if quick else aged.FULL))
 
 
 def ensure_school(cache: Path, size: YearSize) -> Path:

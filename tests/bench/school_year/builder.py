@@ -14,7 +14,7 @@ import sqlite3
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
@@ -29,7 +29,6 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -45,6 +44,7 @@ from lms_desktop.school.grading.grades import GradeDraft, GradeSeen
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
+from lms_desktop.wire import RULES_VERSION
 from tests.bench.school_year.school import (
     TIMEOUT_S,
     BulkCommand,
@@ -58,6 +58,11 @@ from tests.bench.school_year.school import (
     sign_submission,
 )
 from tests.support.course_items import add_material
+
+if TYPE_CHECKING or RULES_VERSION >= 3:
+    from lms_desktop.client.grading.grade_release import preview_release, release_grades
+else:  # The baseline is release 0.2.0.
+    from lms_desktop.client.grading.grades import preview_release, release_grades
 
 CLASSES = 6
 DUE_AFTER_MS = 60_000
@@ -94,6 +99,9 @@ async def build_school(folder: Path, size: YearSize) -> None:
 class YearBuilder:
     """Sends a school's commands to its only node."""
 
+    due_after_ms = DUE_AFTER_MS
+    submission_padding = 0
+
     def __init__(self, folder: Path, year: SchoolYear, leader: DemoNode) -> None:
         self._folder = folder
         self._year = year
@@ -104,7 +112,7 @@ class YearBuilder:
         self._machine = 0
         self._key = SigningKey(bytes.fromhex(json.loads((leader.data / KEY_FILE).read_bytes())["ed25519"]))
 
-    async def create_school(self, size: YearSize) -> None:
+    async def _found_school(self) -> None:
         created = await setup.create_school(
             self._leader.link,
             school="Year School",
@@ -116,6 +124,9 @@ class YearBuilder:
         )
         self._sessions["admin"] = created.session
         self._machine = (await self._leader.link.hello()).machine or 0
+
+    async def create_school(self, size: YearSize) -> None:
+        await self._found_school()
         pupils = (f"pupil{number}" for number in itertools.count(1))
         classes = [
             ["teacher", "pupil0", *itertools.islice(pupils, size.class_size - 1)] for _ in range(CLASSES)
@@ -123,14 +134,17 @@ class YearBuilder:
         classes.append(["lecturer", *(f"student{number}" for number in range(size.lecture_size))])
         await run_concurrently(dict.fromkeys(itertools.chain(*classes)), self._add_person, limit=16)
         for number, (username, *roster) in enumerate(classes):
-            instructor = self._sessions[username]
-            course = (
-                await courses.create_course(instructor, Course(f"Course {number}", f"C-{number}", ""))
-            ).record_id
-            students = tuple(self._sessions[student].person.number for student in roster)
-            await courses.enrol(instructor, course=course, students=students)
-            self._staff[course] = await instructor.decryptor.staff_recipient(course, students[0])
-            self._year.courses.append(YearCourse(course, username, roster))
+            await self._add_course(number, username, roster)
+
+    async def _add_course(self, number: int, username: str, roster: list[str]) -> None:
+        instructor = self._sessions[username]
+        course = (
+            await courses.create_course(instructor, Course(f"Course {number}", f"C-{number}", ""))
+        ).record_id
+        students = tuple(self._sessions[student].person.number for student in roster)
+        await courses.enrol(instructor, course=course, students=students)
+        self._staff[course] = await instructor.decryptor.staff_recipient(course, students[0])
+        self._year.courses.append(YearCourse(course, username, roster))
 
     @property
     def administrator(self) -> Session:
@@ -146,7 +160,9 @@ class YearBuilder:
         commands = [sign(self._sessions[name], GradeSeen(grade)) for name, grade in course.drafts.items()]
         material = await self._add_material(course, week)
         revision = (await courses.get_material(instructor, material)).revision
-        content = Assignment(f"Work {week}", prose(80), None, now_ms() + DUE_AFTER_MS, instructor.zone, 2000)
+        content = Assignment(
+            f"Work {week}", prose(80), None, now_ms() + self.due_after_ms, instructor.zone, 2000
+        )
         course.assignment = (
             await courses.add_assignment(instructor, course=course.course, content=content)
         ).record_id
@@ -203,7 +219,13 @@ class YearBuilder:
         return (await add_material(instructor, course=course.course, content=content, paths=paths)).record_id
 
     def _submission(self, course: YearCourse, username: str) -> BulkCommand:
-        return sign_submission(self._sessions[username], course, self._staff[course.course], self._machine)
+        return sign_submission(
+            self._sessions[username],
+            course,
+            self._staff[course.course],
+            self._machine,
+            self.submission_padding,
+        )
 
     def _grade(self, course: YearCourse, username: str) -> BulkCommand:
         instructor, student = self._sessions[course.instructor], self._sessions[username].person.number

@@ -95,9 +95,11 @@ def sign(session: Session, command: Command, command_id: CommandRef | None = Non
     return BulkCommand(command_id, session.sign(session.keys, command_id, command).raw)
 
 
-def sign_submission(student: Session, course: YearCourse, staff: Recipient, machine: int) -> BulkCommand:
-    """Return the student's next version of the newest assignment: one file of 2 kB."""
-    data, command_id = prose(350).encode(), student.new_command_id()
+def sign_submission(
+    student: Session, course: YearCourse, staff: Recipient, machine: int, padding: int = 0
+) -> BulkCommand:
+    """Return the student's next version of the newest assignment: one file of 2 kB plus `padding` bytes."""
+    data, command_id = prose(350).encode() + bytes(padding), student.new_command_id()
     key, nonce = random_bytes(32), random_bytes(32)
     files = (FileEntry("work.txt", len(data), hashlib.sha256(data).digest()),)
     context = command_id.context(SUBMISSION, course.course, course.assignment)

@@ -5,7 +5,7 @@ import json
 import os
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
@@ -28,7 +28,7 @@ SUBMISSIONS = 5
 POLL_S = 0.05
 
 
-class _GuestWindow:
+class MeasuredWindow:
     def __init__(self, folder: Path, guest_pid: int) -> None:
         self._folder = folder
         self._guest_pid = guest_pid
@@ -42,6 +42,17 @@ class _GuestWindow:
         leader_ms = cpu_ms(leader_pid)
         sign_in_ms = await self._sign_in("pupil0")
         return {"sign_in_ms": sign_in_ms, "sign_in_leader_ms": cpu_ms(leader_pid) - leader_ms}
+
+    async def measure_day(self, username: str, page: str) -> dict[str, float]:
+        """Return the CPU time of signing in, with its background work, and then of opening `page`."""
+        await _until(lambda: self.window.sign_in_view.isVisible() and not self.window.tasks.running)
+        started = self._cpu_ms()
+        await self._sign_in(username)
+        signed_in = self._cpu_ms()
+        self._shell.navigate(Route(page, self._year.courses[-1].course if page == "gradebook" else 0))
+        await _until(lambda: self._page.is_loaded)
+        await self._settle()
+        return {"sign_in": signed_in - started, page: self._cpu_ms() - signed_in}
 
     async def measure_gradebook(self) -> dict[str, float]:
         own = self._year.courses[-1]
@@ -157,7 +168,7 @@ def _shows_grades(table: QTableView) -> bool:
 async def _measure(folder: Path, role: str, guest_pid: int, leader_pid: int) -> dict[str, float]:
     with closing(NodeClient(folder / "guest" / "machine", UNATTENDED)) as link:
         link.start()
-        guest = _GuestWindow(folder, guest_pid)
+        guest = MeasuredWindow(folder, guest_pid)
         guest.window.start(link)
         try:
             async with asyncio.timeout(TIMEOUT_S):
@@ -170,15 +181,16 @@ async def _measure(folder: Path, role: str, guest_pid: int, leader_pid: int) -> 
             await guest.window.shutdown()
 
 
-def main(folder: str, role: str, *pids: str) -> None:
+def print_metrics(measurement: Awaitable[dict[str, float]]) -> None:
+    """Run a measurement on Qt's event loop, and print its result as JSON."""
     os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
     use_kdf(derive_quickly)
     loop = QtEventLoop(make_application())
     theme.apply("light")
     asyncio.set_event_loop(loop)
     with loop:
-        print(json.dumps(loop.run_until_complete(_measure(Path(folder), role, *map(int, pids)))))
+        print(json.dumps(loop.run_until_complete(measurement)))
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    print_metrics(_measure(Path(sys.argv[1]), sys.argv[2], *map(int, sys.argv[3:])))
