@@ -41,7 +41,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.model import ChoiceKind, CourseModel, ImportChoices, Kind
 from lms_desktop.import_export.report import ImportRow, ImportStatus
-from lms_desktop.school.cohorts.cohorts import CohortRow
+from lms_desktop.school.cohorts.cohorts import CohortRow, list_unlinked_cohorts
 from lms_desktop.school.courses.courses import Course, CourseRow, list_members, list_staff_wrapped_keys
 from lms_desktop.school.courses.key_holders import list_course_keys, list_staff_access
 from lms_desktop.school.people.people import AccountRow
@@ -148,6 +148,9 @@ async def _create(session: Session, options: argparse.Namespace) -> CommandRepor
     classes = [
         row for row in await _find_classes(session, options.classes, year_id) if course not in row.courses
     ]
+    unlinked = {row.cohort for row in await session.query(list_unlinked_cohorts, course)}
+    removed_classes = [row.title for row in classes if row.cohort in unlinked]
+    classes = [row for row in classes if row.cohort not in unlinked]
     missing = [
         row for row in await _find_instructors(session, options.instructors) if row.person not in staff
     ]
@@ -170,6 +173,7 @@ async def _create(session: Session, options: argparse.Namespace) -> CommandRepor
         "added_classes": [row.title for row in classes],
         "added_instructors": [row.username for row in instructors],
         "kept_removed": [row.username for row in removed],
+        "kept_removed_classes": removed_classes,
     }
     heading = _("The course “{title}” already exists.") if existing else _("New course “{title}”")
     lines = [heading.format(title=content.title)]
@@ -177,6 +181,8 @@ async def _create(session: Session, options: argparse.Namespace) -> CommandRepor
     lines += [f"+ {row.name} ({row.username})" for row in instructors]
     kept = _("{name} ({username}) was removed from this course. Add them in the app if they have returned.")
     lines += [kept.format(name=row.name, username=row.username) for row in removed]
+    kept_class = _("The class “{title}” was removed from this course. To enrol it again, use the app.")
+    lines += [kept_class.format(title=title) for title in removed_classes]
     return CommandReport(result, lines)
 
 

@@ -16,6 +16,7 @@ from lms_desktop.cli.main import main
 from lms_desktop.cli.reporting import ExitStatus, printable
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts.cohorts import link_cohort, load_cohorts, save_cohort
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
@@ -206,6 +207,16 @@ def test_creating_a_course_again_never_restores_a_removed_instructor(shell: Shel
     assert shell.run_without_writes(command)["kept_removed"] == ["omar"]
     refused = shell.run_without_writes(command, user="instructor", status=5)
     assert "You were removed" in refused["error"]["message"]
+
+
+def test_creating_a_course_again_never_enrols_a_removed_class(shell: Shell) -> None:
+    admin = shell.room.admin
+    asyncio.run(save_cohort(admin, title="7A"))
+    (seven,) = asyncio.run(load_cohorts(admin))
+    command = "course create ART Art --class 7A"
+    course_id = int(shell.run(command)["id"])
+    asyncio.run(link_cohort(admin, course=course_id, cohort=seven.cohort, linked=False))
+    assert shell.run_without_writes(command)["kept_removed_classes"] == ["7A"]
 
 
 def test_a_malformed_roster_is_reported_and_nothing_is_guessed(shell: Shell) -> None:

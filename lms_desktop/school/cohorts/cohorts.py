@@ -107,6 +107,11 @@ CREATE TABLE IF NOT EXISTS school_cohort_courses (
     PRIMARY KEY (cohort, course)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_cohort_courses_course ON school_cohort_courses (course);
+CREATE TABLE IF NOT EXISTS school_unlinked_cohorts (
+    course INTEGER NOT NULL,
+    cohort INTEGER NOT NULL,
+    PRIMARY KEY (course, cohort)
+) WITHOUT ROWID;
 """)
 
 
@@ -269,6 +274,7 @@ def _apply_cohort_link(db: Database, command: CohortLink, ctx: CommandContext) -
     if command.linked:
         enrol_cohort(db, command.cohort, command.course, ctx.timestamp)
     elif db.execute("DELETE FROM school_cohort_courses WHERE cohort = ? AND course = ?", link).rowcount:
+        db.execute("INSERT OR IGNORE INTO school_unlinked_cohorts (cohort, course) VALUES (?, ?)", link)
         _unenrol(db, command.course, cohort_members(db, command.cohort), ctx.timestamp)
     return RuleResult(
         (*link, command.linked),
@@ -288,6 +294,13 @@ class CohortRow(Row):
     members: Numbers
     courses: Numbers
     year: Annotated[int, Since(3)] = 0
+
+
+@query
+def list_unlinked_cohorts(db: Database, course: int) -> list[CohortRow]:
+    """Return the cohorts that have ever been unenrolled from a course, sorted by title."""
+    unlinked = f"SELECT cohort FROM school_unlinked_cohorts WHERE course = {course:d}"
+    return _fetch_cohorts(db, f"k.cohort IN ({unlinked})")
 
 
 @query
