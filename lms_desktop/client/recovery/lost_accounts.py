@@ -9,6 +9,7 @@ from lms_desktop.client.courses.staff import with_members
 from lms_desktop.client.session import Session
 from lms_desktop.school.cohorts.cohorts import CohortCreate
 from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.report_cards.class_teachers import get_records_keeper
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CourseProvision
 
@@ -18,7 +19,8 @@ async def without_lost_accounts(
 ) -> CohortCreate | RolloverSave | CourseProvision:
     """Return a command that names only people whose accounts survived.
 
-    A teacher who has since been reset or deactivated stays on a course's staff, without its key.
+    A teacher who has since been reset or deactivated stays on a course's staff, without its key. A records
+    keeper whose appointment was lost or has ended is left out, because she would become a class teacher.
     """
 
     def survivors(people: tuple[int, ...]) -> tuple[int, ...]:
@@ -32,6 +34,9 @@ async def without_lost_accounts(
         return replace(command, students=students, staffing=staffing)
 
     members = survivors(command.generation.members)
+    if command.class_teachers:
+        readers = {*command.class_teachers, *(row.person for row in await session.query(get_records_keeper))}
+        members = tuple(person for person in members if person in readers)
     holders = []
     for holder in command.generation.staff:
         if holder.person in members:

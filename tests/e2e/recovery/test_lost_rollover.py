@@ -8,7 +8,12 @@ import pytest
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_attendance, school_today
-from lms_desktop.client.class_teachers import find_tutor_group, is_records_keeper, set_records_keeper
+from lms_desktop.client.class_teachers import (
+    find_tutor_group,
+    is_records_keeper,
+    set_class_teachers,
+    set_records_keeper,
+)
 from lms_desktop.client.cohorts.cohorts import load_cohorts, save_cohort
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses.staff import provision_course
@@ -114,6 +119,26 @@ async def test_the_new_owner_of_a_lost_accounts_id_inherits_no_class_or_course(c
     assert await restore_all(admin) == []
     assert await class_lists(admin) == {"Choir": ["omar"]}
     assert [row.person for row in await admin.query(list_members, course_id)] == [omar]
+
+
+@async_test
+async def test_a_lost_records_keeper_is_reported_and_does_not_become_a_class_teacher(
+    classroom: Classroom,
+) -> None:
+    admin = classroom.admin
+    omar = classroom.instructor.person.number
+    await save_cohort(admin, title="7A")
+    (seven,) = await load_cohorts(admin)
+    async with abandoned_history(classroom):
+        await set_records_keeper(admin, person=admin.person.number)
+        group = await set_class_teachers(admin, cohort=seven.cohort, teachers=[omar])
+    admin = await sign_in(classroom.school, "ines")
+    assert await restore_all(admin) == []
+    assert [row.person for row in await admin.query(list_class_teachers)] == [omar]
+    assert not await can_open_keys(admin, course=group)
+    (change,) = (await load_lost_changes(admin)).own
+    assert "records keeper" in change.summary
+    assert "Redo" in change.manual_reason
 
 
 @async_test
