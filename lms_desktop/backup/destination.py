@@ -26,6 +26,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
 
 DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
+_DAY_MS = 86_400_000
 
 
 class Destination(Protocol):
@@ -123,10 +124,15 @@ class _Folder:
         return path
 
     def _find_identical(self, index: BackupIndex) -> Path | None:
-        """Return the most up-to-date backup if it differs from this one only in its ID and time."""
+        """Return the most up-to-date backup if it differs from this one only in its ID and time of day.
+
+        One from an earlier day is not reused, so that backups with erased data expire during holidays too.
+        """
         header = index.header
         for latest in folders.list_backups(self._school_dir)[:1]:
-            is_same = latest.header and replace(latest.header, id=header.id, created=header.created) == header
+            if latest.header is None or latest.header.created // _DAY_MS != header.created // _DAY_MS:
+                return None
+            is_same = replace(latest.header, id=header.id, created=header.created) == header
             if is_same and folders.read_index(latest.path).parts == index.parts:
                 return latest.path
         return None

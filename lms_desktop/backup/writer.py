@@ -86,8 +86,9 @@ def write_backup(
     Args:
         journal: A local file that lets an interrupted backup resume.
         keep: How many of the school's most up-to-date backups to retain, or None to prune nothing.
-        reuse_unchanged: If a backup has the same contents, verify it and return its path instead of adding
-            one, which could push out an older one. The returned header still has the time of this call.
+        reuse_unchanged: If a backup of the same UTC day has the same contents, verify it and return its path
+            instead of adding one, which could push out an older one. The returned header still has the time
+            of this call.
 
     Raises:
         BackupError: The backup failed. Existing backups are unaffected.

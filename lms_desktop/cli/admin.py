@@ -267,7 +267,10 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
             _("The backup was written, but some files are missing from it."),
             hint=_("Run backups on a storage computer, which has all submitted files."),
         )
-    return CommandReport(result, [*text.splitlines(), size], error)
+    lines = [*text.splitlines(), size]
+    if is_on_own_disk(options.folder, options.data):
+        lines.append(_("The backups are on this computer's own disk, and would be lost with it."))
+    return CommandReport(result, lines, error)
 
 
 def _preview_backup(options: argparse.Namespace) -> CommandReport:
@@ -292,10 +295,12 @@ def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> Wr
     with _backing_up(data_dir) as source:
         keep = options.keep or plan.load(data_dir).retention_for(folder)
         require_known_drive(data_dir, folder, source.header.cluster_id, accept_new=options.new_drive)
-        # The node's own backups always rotate, so that erased data leaves them in time.
-        return write_backup(
+        backup = write_backup(
             folder, source, data_dir / JOURNAL_FILE, progress, keep=keep, reuse_unchanged=not options.lines
         )
+    if not is_on_own_disk(folder, data_dir):
+        _record_as_latest(data_dir, backup)
+    return backup
 
 
 def _relay(options: argparse.Namespace, progress: ProgressCallback) -> int:
@@ -304,18 +309,23 @@ def _relay(options: argparse.Namespace, progress: ProgressCallback) -> int:
         contextlib.closing(RelayedDestination(options.port, token)) as destination,
         _backing_up(options.data) as source,
     ):
-        return write_to(destination, source, options.data / RELAY_JOURNAL_FILE, progress).new_bytes
+        backup = write_to(destination, source, options.data / RELAY_JOURNAL_FILE, progress)
+    _record_as_latest(options.data, backup)
+    return backup.new_bytes
+
+
+def _record_as_latest(data_dir: Path, backup: WrittenBackup) -> None:
+    last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
 
 
 @contextlib.contextmanager
 def _backing_up(data_dir: Path) -> Iterator[LedgerSource]:
-    """Yield a snapshot of the school, and record it as the latest backup if the block succeeds."""
+    """Yield a snapshot of the school, with the autosaves that other machines hold."""
     require_current(data_dir)
     missing_values = _repair_values(data_dir)
     with contextlib.closing(LedgerSource(data_dir, time.time_ns() // 1_000_000)) as source:
         source.missing += missing_values
         yield source
-        last_backup.save(data_dir, BackupRecord(source.header.created, source.header.machine))
 
 
 def _repair_values(data_dir: Path) -> int:

@@ -14,9 +14,10 @@ from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
-from lms_desktop.client.people.access import was_recently_restored
+from lms_desktop.client.people.access import needs_restore_notice
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.statuses import load_to_do, open_grades
+from lms_desktop.client.submissions.claims import had_disaster_recovery
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
@@ -107,7 +108,7 @@ class AccessOverview:
         without_holder: The courses that only the recovery kit can open.
         exposed: The other courses whose key is waiting for a key holder's app to rotate it.
         needs_kit_registration: The recovery kit can be registered, and never has been.
-        was_restored: A restore or disaster recovery has recently started a new epoch.
+        was_restored: The user has yet to repeat the changes that a recent restore or recovery undid.
     """
 
     without_holder: Sequence[CourseKeyRow] = ()
@@ -133,6 +134,7 @@ class AdministratorOverview:
     retention_reminder: str = ""
     last_backup_ms: int | None = None
     is_only_staff: bool = False
+    was_ever_restored: bool = False
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -212,6 +214,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
         backup_warning=format_backup_warning(backup) if expects_backups else "",
         last_backup_ms=backup.last.created_ms if backup.last else None,
+        was_ever_restored=await had_disaster_recovery(session),
         is_only_staff=sum(row.active and row.role != Role.STUDENT for row in people) == 1,
         machine_warnings=tuple(filter(None, warnings)),
         retention_reminder=await load_retention_reminder(session),
@@ -222,7 +225,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
 
 async def load_access_overview(session: Session) -> AccessOverview:
     """Load the state of the course keys and the recovery kit."""
-    was_restored = await was_recently_restored(session)
+    was_restored = await needs_restore_notice(session)
     if not session.supports(KitRegister):  # The node may be too old for the next queries.
         return AccessOverview(was_restored=was_restored)
     courses = await session.query(list_unsettled_course_keys)

@@ -774,7 +774,7 @@ async def _administrator_items(session: Session) -> list[InboxItem]:
         return items
     if state.overdue:
         title = (
-            _("The school has not been backed up yet")
+            _("The school needs a backup on another drive")
             if state.last is None
             else _("No recent backup has succeeded")
         )

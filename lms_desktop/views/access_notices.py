@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from lms_desktop.client.dashboard import AccessOverview
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.people.access import clear_restore_notice
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.key_holders import CourseKeyRow
@@ -13,14 +14,14 @@ from lms_desktop.views.machines.kit_registration import RegisterKitDialog
 from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import Banner, button
+from lms_desktop.views.widgets.common import Banner, button, hbox
 
 
-def build_access_notices(page: Page, access: AccessOverview) -> list[Banner]:
-    """Return a banner for each problem, with the button that solves it."""
+def build_access_notices(page: Page, access: AccessOverview, reload: Callable[[], None]) -> list[Banner]:
+    """Return a banner for each problem, with the button that solves it. `reload` renews `access`."""
     banners = []
     if access.was_restored:
-        banners.append(_restore_banner(page))
+        banners.append(_restore_banner(page, reload))
     if access.without_holder:
         text = ngettext(
             "No instructor can open {n} course: {titles}. Hand it over with the recovery kit.",
@@ -56,19 +57,27 @@ def _courses_banner(page: Page, button_name: str, template: str, courses: Sequen
     return Banner(text, "warning", button(_("Hand over ..."), button_name, on_click=open_dialog))
 
 
-def _restore_banner(page: Page) -> Banner:
+def _restore_banner(page: Page, reload: Callable[[], None]) -> Banner:
+    async def clear() -> None:
+        await clear_restore_notice(page.session)
+        reload()
+
     async def open_dialog() -> None:
         accounts = [row for row in await list_accounts(page.session) if row.active]
         ResetPassphrasesDialog(page, page.context, accounts).open()
 
     text = _(
         "The school was recently restored or recovered from an earlier copy of its data. Repeat the "
-        "passphrase resets and changes, deactivations and erasures made after that copy. Reset any "
-        "passphrase that may have been stolen, and change your own."
+        "passphrase resets and changes, deactivations and erasures made after that copy. Check roles, course "
+        "staff, class teachers and the records keeper. Reset any passphrase that may have been stolen, and "
+        "change your own."
     )
     reset = button(
         _("Reset passphrases ..."),
         "dashboard.reset_all",
         on_click=lambda: page.tasks.start(open_dialog(), key="reset"),
     )
-    return Banner(text, "warning", reset)
+    done = button(_("Done"), "dashboard.restore_done", on_click=lambda: page.tasks.start(clear(), key="done"))
+    banner = Banner(text, "warning")
+    banner.add_below(hbox(reset, done, None))
+    return banner

@@ -578,6 +578,10 @@ class AdministratorDashboard(TeachingDashboard):
             self._access_changes += 1
         super().on_changes(changes)
 
+    def _reload_access(self) -> None:
+        self._access_changes += 1
+        self.refresh()
+
     async def _load_access(self) -> None:
         """Check the keys of all courses, but not after every submission, because there may be hundreds."""
         changes = self._access_changes
@@ -612,7 +616,7 @@ class AdministratorDashboard(TeachingDashboard):
         self.show_attendance_button(teaching)
         top = [
             *map(self.build_restore_access_banner, pending),
-            *build_access_notices(self, self._access),
+            *build_access_notices(self, self._access, self._reload_access),
             *self._build_notices(overview),
         ]
         cards = [
@@ -652,7 +656,9 @@ class AdministratorDashboard(TeachingDashboard):
             dialog.finished.connect(lambda _result: self.refresh())
             dialog.open()
 
-        if overview.last_backup_ms is None:
+        if overview.last_backup_ms is None and overview.was_ever_restored:
+            text = _("Everything is on this computer, with no backup since the school was restored.")
+        elif overview.last_backup_ms is None:
             text = _("Everything is on this computer, with no backup yet.")
         else:
             age = format_time_ago(overview.last_backup_ms, self.zone, now_ms())

@@ -25,6 +25,7 @@ class FakeSource:
         self.chunks: dict[bytes, bytes] = {}
         self.missing = 0
         self._day = 0
+        self._minute = 0
 
     def add_file(self, seed: int, chunks: int = 3) -> None:
         data = [Random(seed * 100 + number).randbytes(CHUNK_BYTES) for number in range(chunks)]
@@ -43,7 +44,7 @@ class FakeSource:
             self.key.public,
             RECOVERY.public,
             1,
-            1_700_000_000_000 + self._day * 86_400_000,
+            1_700_000_000_000 + self._day * 86_400_000 + self._minute * 60_000,
             len(self.rows),
             bytes(32),
             bytes(32),
@@ -54,6 +55,9 @@ class FakeSource:
 
     def next_day(self) -> None:
         self._day += 1
+
+    def next_minute(self) -> None:
+        self._minute += 1
 
     def trusts(self, machine_public: bytes) -> bool:
         return machine_public == self.key.public

@@ -427,7 +427,7 @@ def test_repeating_a_backup_pushes_out_no_older_one_but_repairs_damage(tmp_path:
     school = source_with_files()
 
     def repeat() -> Path:
-        school.next_day()
+        school.next_minute()
         return write_backup(
             tmp_path, school, tmp_path / "journal", check_progress, keep=2, reuse_unchanged=True
         ).path
@@ -439,6 +439,16 @@ def test_repeating_a_backup_pushes_out_no_older_one_but_repairs_damage(tmp_path:
     assert [listing.path for listing in folders.list_backups(tmp_path)] == [newer, older]
     folders.part_path(newer.parent, folders.read_index(newer).parts[0].hash).unlink()
     folders.verify_backup(repeat(), check_progress, None)
+
+
+def test_old_backups_expire_while_nothing_changes(tmp_path: Path) -> None:
+    school = source_with_files()
+    before_erasure = write_backup(tmp_path, school, tmp_path / "journal", check_progress, keep=2).path
+    school.add_file(9)
+    for _night in range(2):
+        school.next_day()
+        write_backup(tmp_path, school, tmp_path / "journal", check_progress, keep=2, reuse_unchanged=True)
+    assert not before_erasure.exists()
 
 
 def test_a_backup_is_reported_only_if_every_fsync_succeeds(

@@ -56,8 +56,11 @@ def test_retention_applies_only_to_the_configured_folder(tmp_path: Path) -> None
     assert len(folders.list_backups(share)) == 3
 
 
-def test_an_unchanged_school_gets_no_new_restore_point(tmp_path: Path) -> None:
+def test_an_unchanged_school_gets_no_second_restore_point_on_one_day(tmp_path: Path) -> None:
     school = source_with_files(2)
+    for _ in range(NIGHTS):
+        school.next_day()
+    school.next_minute()
     first = write_backup(tmp_path, school, tmp_path / "journal", lambda done, total: None, keep=None)
     run_backup(tmp_path, tmp_path)
     assert [listing.path for listing in folders.list_backups(tmp_path)] == [first.path]

@@ -27,11 +27,12 @@ def format_backup_warning(state: BackupState) -> str:
     """Return a warning if backups are missing, overdue or failing, and otherwise ""."""
     if state.failed_ms:
         return _("The last backup failed. {reason}").format(reason=state.error)
-    if not state.overdue:
+    has_only_own_disk = state.last is None and state.completed is not None and state.completed.is_on_own_disk
+    if not (state.overdue or has_only_own_disk):
         return ""
     if state.last is None:
         return _(
-            "There are no backups yet. A fire or theft in this lab could destroy all of the school's data."
+            "Make a backup on another drive. A fire or theft in this lab could destroy the school's data."
         )
     days = (time.time_ns() // 1_000_000 - state.last.created_ms) // DAY_MS
     return ngettext(

@@ -1,8 +1,10 @@
 """Preview what a reset or deactivation affects, and follow those that have not committed yet."""
 
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
+from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, ngettext
@@ -24,10 +26,12 @@ from lms_desktop.school.people.people import (
     PersonSetRole,
     list_open_invitations,
 )
+from lms_desktop.wire import Record
 
 NAMES_SHOWN = 5
 RECENT_DAYS = 30
 RESTORE_NOTICE_TTL_MS = 7 * DAY
+_RESTORE_NOTICE_KEY = "restore-notice"
 _MAX_ENTRIES_PER_KIND = 1_000
 _REVOCATION_VERSION = 3
 _GRANTING_COMMANDS = (
@@ -42,6 +46,17 @@ _GRANTING_COMMANDS = (
 )
 
 
+class ClearedRestoreNotice(Record):
+    """The local record that the user has dealt with the restore whose epoch started at `timestamp`."""
+
+    timestamp: int
+
+    @property
+    def is_only_copy(self) -> bool:
+        """False, because this autosave holds none of the user's work."""
+        return False
+
+
 def resets_revoke(session: Session) -> bool:
     """Return whether a reset ends access when it commits, rather than when its invitation is used."""
     return session.rules_version >= _REVOCATION_VERSION
@@ -51,6 +66,23 @@ async def was_recently_restored(session: Session) -> bool:
     """Return whether a restore or disaster recovery has recently started a new epoch."""
     epoch = (await session.query(list_epochs))[-1]
     return epoch.epoch > 1 and await session.now_ms() - epoch.timestamp < RESTORE_NOTICE_TTL_MS
+
+
+async def needs_restore_notice(session: Session) -> bool:
+    """Return whether there was a recent restore, whose notice the user has not cleared on this computer."""
+    if not await was_recently_restored(session):
+        return False
+    cleared = None
+    with suppress(FileWriteError):
+        cleared = await session.local_autosaves.load(_RESTORE_NOTICE_KEY, ClearedRestoreNotice)
+    epoch = (await session.query(list_epochs))[-1]
+    return cleared != ClearedRestoreNotice(epoch.timestamp)
+
+
+async def clear_restore_notice(session: Session) -> None:
+    """Hide the notice about the latest restore from the user on this computer. Raises `FileWriteError`."""
+    epoch = (await session.query(list_epochs))[-1]
+    await session.local_autosaves.save(_RESTORE_NOTICE_KEY, ClearedRestoreNotice(epoch.timestamp))
 
 
 def needs_invitation(account: AccountRow) -> bool:

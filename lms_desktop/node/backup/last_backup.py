@@ -1,7 +1,7 @@
 """Tracks the school's latest successful backup, on any machine, by gossip.
 
 It is persisted in `last-backup.json`. `lms-desktop admin backup` writes that file too, so externally
-scheduled backups count.
+scheduled backups count. A backup on the machine's own disk does not.
 """
 
 import asyncio

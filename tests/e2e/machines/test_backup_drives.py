@@ -57,6 +57,15 @@ def test_only_staff_back_up_and_only_to_another_drive(
     assert asyncio.run(backup.get_backup_state(classroom.admin)).last is None
 
 
+def test_a_nightly_backup_on_the_computers_own_disk_does_not_count(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    asyncio.run(back_up(classroom.admin, tmp_path))
+    state = asyncio.run(backup.get_backup_state(classroom.admin))
+    assert state.last is None
+    assert "another drive" in backup.format_backup_warning(state)
+
+
 def test_failed_stick_backups_do_not_count_and_the_next_one_restores(
     classroom: Classroom, stick: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

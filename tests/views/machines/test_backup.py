@@ -56,7 +56,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     page.table.select(page.table.rows.rows[0].name)
     ines.press("backup.check", settle=False)
     ines.wait_until(lambda: "is intact" in page._verify_result.text())
-    assert page._warning.isHidden()
+    assert "another drive" in page._warning.text()
     assert "own disk" in page._incomplete.text()
 
     new = Actor(single_node_school, run, "N")
@@ -77,6 +77,10 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     new.wait_until(new.window.sign_in_view.isVisible)
     new.sign_in("ines")
     assert new.window.session is not None
+    new.wait_for_text("no backup since the school was restored")
+    new.wait_for_text("class teachers")
+    new.press("dashboard.restore_done")
+    new.wait_until(lambda: "recently restored" not in new.visible_text())
     assert new.find("nav.backup")
     for actor in (ines, new):
         actor.close()
