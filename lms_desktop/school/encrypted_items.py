@@ -25,6 +25,7 @@ from lms_desktop.school.rules import (
     insert,
     register_tables,
     require,
+    require_row,
     require_unused_id,
 )
 from lms_desktop.school.schema import (
@@ -217,13 +218,16 @@ def validate_encrypted_item(
     require_written_after_erasure(db, student, item.erasure_stamp)
     if item.group is None:
         sql = "SELECT generation, is_provisioned FROM school_courses WHERE course = ?"
-        row = db.execute(sql, (course,)).fetchone()
-        if row is not None and row[1]:
-            require(not is_provisional_key(db, course, item.staff.key), Outcome.PROVISIONAL_KEY)
+        newest, is_provisioned = require_row(db, Outcome.WRONG_GENERATION, sql, (course,))
     else:
         sql = 'SELECT generation FROM school_groups WHERE "group" = ? AND course = ?'
-        row = db.execute(sql, (item.group, course)).fetchone()
-    require(row is not None and item.staff.key <= row[0], Outcome.WRONG_GENERATION)
+        (newest,) = require_row(db, Outcome.WRONG_GENERATION, sql, (item.group, course))
+        is_provisioned = False
+    if item.staff.key != newest:  # The numbers have gaps where a restore may have lost a key.
+        sql = "SELECT 1 FROM school_key_generations WHERE owner = ? AND generation = ?"
+        require_row(db, Outcome.WRONG_GENERATION, sql, (item.group or course, item.staff.key))
+    if is_provisioned:
+        require(not is_provisional_key(db, course, item.staff.key), Outcome.PROVISIONAL_KEY)
     if item.student is not None:
         validate_student_wrapped_key(db, student, item.student, may_defer=may_defer)
 

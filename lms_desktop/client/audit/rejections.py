@@ -31,6 +31,7 @@ MAX_NOTICES: Final = 20
 _REASONS: Final[dict[int, str]] = {
     Outcome.BAD_SIGNATURE: N_("The passphrase was reset while it was waiting to sync."),
     Outcome.AUTHOR_INACTIVE: N_("The account had been deactivated."),
+    Outcome.WRONG_GENERATION: N_("The course's staff had changed, or the school had been restored."),
     Outcome.NOT_ENROLLED: N_("The enrolment in the course had ended."),
     Outcome.COURSE_ARCHIVED: N_("The course had been archived."),
     Outcome.ASSIGNMENT_ARCHIVED: N_("The assignment had been archived."),

@@ -16,7 +16,13 @@ from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.courses import CourseSetStaff, GroupKeyGeneration, KeyGeneration, list_groups
+from lms_desktop.school.courses.courses import (
+    CourseSetStaff,
+    GroupKeyGeneration,
+    KeyGeneration,
+    list_groups,
+    next_generation_number,
+)
 from lms_desktop.school.courses.key_holders import (
     CourseKeyRow,
     CourseRotateKey,
@@ -24,7 +30,7 @@ from lms_desktop.school.courses.key_holders import (
     list_staff_access,
     list_unsettled_course_keys,
 )
-from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.machines.lifecycle import get_school, list_epochs
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.trust.primitives import EncryptionKey
 
@@ -142,19 +148,25 @@ async def load_newest_keys(session: Session, course: int) -> dict[int, NewestKey
     }
 
 
+async def load_next_number(session: Session, previous: int) -> int:
+    """Return the number of the course or group key that follows generation `previous`."""
+    epochs = await session.query(list_epochs)
+    return next_generation_number(previous, epochs[-1], session.rules_version)
+
+
 async def build_staff_change(
     session: Session, course: int, newest: Mapping[int, NewestKey], staff: Sequence[StaffAccessRow]
 ) -> CourseSetStaff:
     """Build the keys that follow those of `load_newest_keys`, for the members of `staff` with `holds_key`."""
     (school,) = await session.query(get_school)
-    course_key = _next_generation(session, course, 0, newest[0], staff, Recipient(1, school.recovery))
+    course_key = await _next_generation(session, course, 0, newest[0], staff, Recipient(1, school.recovery))
     parent = Recipient(course_key.number, course_key.public)
-    group_keys = tuple(
-        GroupKeyGeneration(group, _next_generation(session, course, group, key, staff, parent))
+    group_keys = [
+        GroupKeyGeneration(group, await _next_generation(session, course, group, key, staff, parent))
         for group, key in newest.items()
         if group
-    )
-    return CourseSetStaff(course, course_key, group_keys)
+    ]
+    return CourseSetStaff(course, course_key, tuple(group_keys))
 
 
 def _admit(member: StaffAccessRow, approval: ColleagueApproval) -> StaffAccessRow:
@@ -163,7 +175,7 @@ def _admit(member: StaffAccessRow, approval: ColleagueApproval) -> StaffAccessRo
     return replace(member, holds_key=True)
 
 
-def _next_generation(
+async def _next_generation(
     session: Session,
     course: int,
     group: int,
@@ -178,7 +190,7 @@ def _next_generation(
     created = create_key_generation(
         session.cluster_id,
         group or course,
-        previous.generation + 1,
+        await load_next_number(session, previous.generation),
         holders,
         parent,
         previous.key,

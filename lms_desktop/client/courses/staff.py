@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.key_rotation import load_next_number
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
@@ -126,8 +127,9 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
             hint=_("Also choose someone who can sign in now."),
         )
     recovery = Recipient(1, (await session.query(get_school))[0].recovery)
+    next_number = await load_next_number(session, number)
     generation = create_key_generation(
-        session.cluster_id, course, number + 1, recipients, recovery, previous, author=session.keys.signing
+        session.cluster_id, course, next_number, recipients, recovery, previous, author=session.keys.signing
     )
     generation = with_members(generation, people)
     access = await session.query(list_staff_access, course)
@@ -217,12 +219,14 @@ async def save_group(
     """
     recipients = await load_recipients(session, assistants)
     parent_key = await session.decryptor.staff_recipient(course)
+    number = 1
     previous = None
     if group is not None:
+        number = await load_next_number(session, group.generation)
         previous = await session.decryptor.course_key(course, group.generation, group.group)
 
     def build_command(command_id: CommandRef) -> Command:
-        owner, number = (command_id.reference, 1) if group is None else (group.group, group.generation + 1)
+        owner = command_id.reference if group is None else group.group
         generation = create_key_generation(
             session.cluster_id, owner, number, recipients, parent_key, previous, author=session.keys.signing
         )
@@ -259,7 +263,7 @@ async def _rotate_group_key(
     generation = create_key_generation(
         session.cluster_id,
         group.group,
-        newest.generation + 1,
+        await load_next_number(session, newest.generation),
         assistants,
         Recipient(course.number, course.public),
         group_key.unwrap(newest.wrapped_for_parent, previous),

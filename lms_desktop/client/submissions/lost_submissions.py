@@ -110,11 +110,10 @@ class LostSubmissionMonitor:
             messages: list[str] = []
             try:
                 epoch_starts = [row.position for row in await self._session.query(list_epochs)]
-                lost = await self._list_lost(epoch_starts)
-                for saved in lost:
+                for saved in await self._list_lost(epoch_starts):
                     messages += await self._claim(saved, len(epoch_starts))
                 if len(epoch_starts) > 1:
-                    await self._reencrypt(self._session.keys, lost, self._defer_or_raise)
+                    await self._reencrypt(self._session.keys, self._defer_or_raise)
                 await self._save_new_receipts(await self._load(), epoch_starts)
             except SignedOutError:
                 pass
@@ -128,11 +127,11 @@ class LostSubmissionMonitor:
         Raises:
             ClientError: One could not be sent. The others have been tried, and it is safe to try again.
         """
-        epoch_starts = [row.position for row in await self._session.query(list_epochs)]
-        if self._session.person.role is not Role.STUDENT or len(epoch_starts) == 1:
+        session = self._session
+        if session.person.role is not Role.STUDENT or not await claims.had_disaster_recovery(session):
             return 0
         errors: list[ClientError] = []
-        count = await self._reencrypt(former_keys, await self._list_lost(epoch_starts), errors.append)
+        count = await self._reencrypt(former_keys, errors.append)
         if errors:
             raise errors[0]
         return count
@@ -146,12 +145,9 @@ class LostSubmissionMonitor:
             if last_surviving_index(saved.receipt, epoch_starts) < saved.receipt.index
         ]
 
-    async def _reencrypt(
-        self, keys: PersonKeys, lost: Sequence[SavedReceipt], on_error: Callable[[ClientError], None]
-    ) -> int:
+    async def _reencrypt(self, keys: PersonKeys, on_error: Callable[[ClientError], None]) -> int:
         count = 0
-        receipts = [saved.receipt for saved in lost]
-        for stranded in await reencryption.list_stranded(self._session, keys, receipts):
+        for stranded in await reencryption.list_stranded(self._session, keys):
             try:
                 await reencryption.send_copy(self._session, keys, stranded)
                 count += 1
@@ -262,9 +258,10 @@ class LostSubmissionMonitor:
             if error.code != Outcome.ALREADY_EXISTS:
                 await self._save(SavedReceipt(lost.raw, error.code, epoch))
                 return [
-                    _("Your submission for “{title}” was lost and could not be reported: {reason}").format(
-                        title=assignments[0].content.title, reason=error.message
-                    )
+                    _(
+                        "Your submission for “{title}” was lost and could not be reported: {reason} "
+                        "Submit it again, and tell your instructor."
+                    ).format(title=assignments[0].content.title, reason=error.message)
                 ]
         self._claimed.add((epoch, lost.position))
         return [

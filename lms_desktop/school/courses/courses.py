@@ -16,6 +16,7 @@ from lms_desktop.locales import NO_LOCALE, Locale, LocaleTag, get_locale
 from lms_desktop.school import limits
 from lms_desktop.school.courses.memberships import close_periods, open_periods
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes, is_provisional_key
+from lms_desktop.school.machines.lifecycle import EpochRow, list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, key_generation_of, role_of
@@ -73,7 +74,7 @@ class KeyGeneration(Record):
     """One generation of a course or group key.
 
     Attributes:
-        number: Starts at 1 and increases by one with each rotation.
+        number: Starts at 1, and then follows `next_generation_number`.
         staff: The private key, wrapped for each staff member.
         wrapped_for_parent: The private key, wrapped for the school's recovery key (always generation 1) or,
             for a group, for the current course key.
@@ -226,7 +227,6 @@ CREATE TABLE IF NOT EXISTS school_key_generations (
     signature BLOB NOT NULL,
     author INTEGER NOT NULL,
     author_key INTEGER NOT NULL,
-    epoch INTEGER NOT NULL,
     is_repaired INTEGER NOT NULL DEFAULT 0,
     recovered BLOB NOT NULL DEFAULT x'',
     PRIMARY KEY (owner, generation)
@@ -405,13 +405,28 @@ def require_instructor(db: Database, course: int, ctx: CommandContext) -> None:
     require_staff(db, course, ctx)
 
 
+def next_generation_number(previous: int, epoch: EpochRow, rules_version: int) -> int:
+    """Return the number of the course or group key that follows generation `previous` in the current `epoch`.
+
+    A restore or disaster recovery can lose a generation for which work was already encrypted. If its number
+    were reused, nodes would accept that work although staff cannot open it. From rules version 3, numbering
+    therefore continues at the timestamp of the new epoch. The epoch's own number would repeat if one backup
+    were restored twice.
+    """
+    if epoch.epoch == 1 or rules_version < 3:
+        return previous + 1
+    return max(previous + 1, epoch.timestamp)
+
+
 def _check_generation(db: Database, generation: KeyGeneration, previous: int, parent_generation: int) -> None:
-    """Reject a new key generation unless its number directly follows `previous`.
+    """Reject a new key generation unless its number follows `previous`.
 
     Its private key must also be wrapped for the current parent key, and only for people who may be staff.
     """
     require(is_valid_encryption_key(generation.public), Outcome.INVALID)
-    require(generation.number == previous + 1, Outcome.WRONG_GENERATION)
+    if generation.number != previous + 1:  # That stays valid for commands queued under earlier rules.
+        expected = next_generation_number(previous, list_epochs(db)[-1], active_rules_version(db))
+        require(previous and generation.number == expected, Outcome.WRONG_GENERATION)
     require(generation.wrapped_for_parent.key == parent_generation, Outcome.WRONG_GENERATION)
     require((generation.predecessor is None) == (previous == 0), Outcome.WRONG_GENERATION)
     staff = generation.members
@@ -464,7 +479,6 @@ def _add_generation(
         signature=generation.signature,
         author=author,
         author_key=key_generation_of(db, author),
-        epoch=db.execute("SELECT max(epoch) FROM school_epochs").fetchone()[0],
     )
     db.executemany(
         "INSERT INTO school_staff_wrapped_keys VALUES (?, ?, ?, ?, ?)",
@@ -813,8 +827,6 @@ class KeyGenerationRow(Row):
     Attributes:
         is_repaired: A `CourseRepairKeys` has accepted that this generation may not open its predecessor.
         recovered: The ``recovered`` keys of the repair that created this generation, if one did.
-        epoch: The epoch in which it was created. A new epoch reuses the numbers of lost generations.
-            It is always 1 until the school has rules version 3.
     """
 
     generation: int
@@ -824,7 +836,6 @@ class KeyGenerationRow(Row):
     predecessor: bytes | None
     is_repaired: Annotated[bool, Since(3)] = False
     recovered: Annotated[bytes, Since(3)] = b""
-    epoch: Annotated[int, Since(3)] = 1
 
 
 class StaffWrappedKeyRow(Row):
@@ -1015,9 +1026,7 @@ def list_staff_keys(
 def list_key_generations(db: Database, owner: int) -> list[KeyGenerationRow]:
     """Return the key generations of the course or group `owner`, newest first."""
     sql = "SELECT * FROM school_key_generations WHERE owner = ? ORDER BY generation DESC"
-    # Apps of release 0.2.0 can read a row only if its newer fields have their defaults.
-    defaults = {} if active_rules_version(db) >= 3 else {"epoch": 1}
-    return fetch_rows(KeyGenerationRow, db.execute(sql, (owner,)), lambda _row: defaults)
+    return fetch_rows(KeyGenerationRow, db.execute(sql, (owner,)))
 
 
 @query

@@ -165,7 +165,9 @@ class Attacker:
                 g.wrapped_for_parent, w.ciphertext
             FROM school_key_generations g
             LEFT JOIN school_staff_wrapped_keys w USING (owner, generation)
-            LEFT JOIN school_key_generations p ON p.owner = g.owner AND p.generation = g.generation - 1"""
+            LEFT JOIN school_key_generations p ON p.owner = g.owner AND p.generation = (
+                SELECT max(generation) FROM school_key_generations
+                WHERE owner = g.owner AND generation < g.generation)"""
         for owner, number, public, predecessor, previous, *copies in db.execute(sql):
             published = CourseKey(self._cluster_id, owner, number, public)
             for wrapped in filter(None, copies):
