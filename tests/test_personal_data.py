@@ -47,7 +47,8 @@ OTHER_TABLES = {
         drafts images announcements class_answers late_defaults regrade_windows withdrawn_items quiz_changes
         lesson_ends revealed_topics tutor_settings current_tutor_settings course_pauses first_rosters""",
     "About the school and its computers": """
-        settings access retention terms cohorts cohort_courses tutor_groups machines former_guests
+        settings access retention terms cohorts cohort_courses unlinked_cohorts tutor_groups machines
+        former_guests
         tokens kit_events epochs checkpoints clock_corrections gateway_periods
         years holidays course_years cohort_years closed_terms card_styles
         class_moves staffing copy_stages roster_checks freed_files""",

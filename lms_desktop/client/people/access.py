@@ -49,6 +49,8 @@ _GRANTING_COMMANDS = (
 class ClearedRestoreNotice(Record):
     """The local record that the user has dealt with the restore whose epoch started at `timestamp`."""
 
+    SINCE = 3
+
     timestamp: int
 
     @property

@@ -547,7 +547,7 @@ def list_student_claims(db: Database, assignment: int, student: int) -> list[Cla
 
 
 @query
-def get_claim(db: Database, envelope: Hash) -> list[ClaimRow]:
+def get_claim(db: Database, envelope: bytes) -> list[ClaimRow]:
     """Return the claim for the submission with this envelope hash, or no rows."""
     return fetch_rows(ClaimRow, db.execute(_CLAIMS + "WHERE w.envelope = ?", (envelope,)))
 
