@@ -24,7 +24,7 @@ SUBCOMMANDS = {
     "autograde": N_("test folders of Python submissions, without a school"),
     "roster": N_("import people and classes"),
     "calendar": N_("show or edit school years, terms and holidays"),
-    "year": N_("start the next school year"),
+    "year": N_("start the next school year, or archive a finished year's files"),
     "course": N_("list, create or import courses, or check a course export"),
     "export": N_("export grades or attendance"),
     "paper": N_("print a test and read its scans, without a school"),

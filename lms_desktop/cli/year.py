@@ -1,12 +1,14 @@
-"""`lms-desktop year start`: does what the Start next year page does."""
+"""`lms-desktop year`: starts the next school year, and archives or attaches a finished year's files."""
 
 import argparse
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
 from lms_desktop.cli.signed_in import add_command, run_signed_in
 from lms_desktop.client.courses.years import describe_year, load_years, match_year
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.machines import year_archives
 from lms_desktop.client.rollover.planning import (
     Progression,
     RolloverChoices,
@@ -21,7 +23,7 @@ from lms_desktop.i18n import _
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Start a school year, and return 0 or an `ExitStatus`."""
+    """Run a subcommand, and return 0 or an `ExitStatus`."""
     parser = argparse.ArgumentParser(prog="lms-desktop year")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     command = add_command(commands, "start", _("start the next school year"), _start, has_dry_run=True)
@@ -50,7 +52,49 @@ def main(arguments: Sequence[str]) -> int:
         metavar="MAX",
         help=_("the most leavers that --finish may deactivate"),
     )
+    archive = add_command(commands, "archive", _("copy a finished year's files to two drives"), _archive)
+    attach = add_command(commands, "attach", _("copy a year's files back from a drive"), _attach)
+    for command in (archive, attach):
+        command.add_argument("name", metavar="YEAR", help=_("the name of the year, such as 2026-27"))
+    archive.add_argument("folders", nargs=2, type=Path, metavar="DRIVE", help=_("where to write a copy"))
+    archive.add_argument(
+        "--free", action="store_true", help=_("then remove the verified files from every computer")
+    )
+    attach.add_argument("folder", type=Path, metavar="DRIVE", help=_("a drive that has the year archive"))
     return run_signed_in(parse_arguments(parser, arguments))
+
+
+async def _archive(session: Session, options: argparse.Namespace) -> CommandReport:
+    year_id = await _find_year(session, options.name)
+    copies = await year_archives.write_year_archive(session, year_id, options.folders, _show_step)
+    freed = await year_archives.free_year_files(session, copies) if options.free else 0
+    summary = _("New files verified on both drives: {verified}. Removed from the computers: {freed}.")
+    return _report_files(summary, copies.problems, verified=len(copies.files), freed=freed)
+
+
+async def _attach(session: Session, options: argparse.Namespace) -> CommandReport:
+    year_id = await _find_year(session, options.name)
+    archive = await year_archives.load_year_archive(session, year_id, options.folder, _show_step)
+    await year_archives.attach_year_files(session, archive)
+    return _report_files(_("Files attached: {attached}."), archive.problems, attached=len(archive.files))
+
+
+async def _find_year(session: Session, name: str) -> int:
+    year = match_year(await load_years(session), name)
+    if year is None:
+        raise InvalidInputError(
+            _("There is no such school year."), location=name, hint=_("Use its name in the school calendar.")
+        )
+    return year.id
+
+
+def _show_step(_step: str, done: int, total: int) -> None:
+    show_progress(done, total)
+
+
+def _report_files(summary: str, problems: list[str], **counts: int) -> CommandReport:
+    error = ExitError(ExitStatus.INCOMPLETE, " ".join(problems)) if problems else None
+    return CommandReport({**counts, "problems": problems}, [summary.format(**counts)], error)
 
 
 def _parse_pair(text: str) -> tuple[str, str]:

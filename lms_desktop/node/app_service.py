@@ -282,7 +282,8 @@ class AppService:
         if year_name is None:
             return await self._swarm.fetch_manifest(request.digest, self._online)
         # Storage nodes still have a freed file if it was disputed before they could delete it.
-        if self._policy.is_storage_node() and await asyncio.to_thread(self._missing, request.digest):
+        missing = await asyncio.to_thread(self._missing, request.digest)
+        if missing and self._policy.is_storage_node():
             raise FileInYearArchiveError(year_name)
         try:
             return await self._swarm.fetch_manifest(request.digest, self._online)

@@ -2,6 +2,7 @@
 
 import copy
 import dataclasses
+from pathlib import Path
 from typing import Self
 
 import pytest
@@ -14,12 +15,14 @@ from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.dashboard import load_access_overview
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.year_setup import confirm_years, preview_years
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.import_export.exporter import export_course
@@ -39,6 +42,7 @@ from tests.support.archives import export_archive
 from tests.support.course_imports import import_new, titles
 from tests.support.leavers import leave, two_months_later
 from tests.support.returned_scripts import release_grade
+from tests.support.year_archives import archive_year, attach_year
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.golden.story import Story
 
@@ -147,3 +151,16 @@ class Sequel(Story):
             await erase_leavers(self.admin, leavers, reason="Retention")
             assert not await load_overdue_leavers(self.admin)
         assert not (await find_personal_content(self.admin, person=yusuf)).own
+
+
+async def archive_old_work(admin: Session, folder: Path) -> None:
+    """Give the school its years, finish them, and move the previous release's files to drives and back."""
+    if not await load_years(admin):
+        await confirm_years(admin, await preview_years(admin))
+    archived: set[bytes] = set()
+    for year in await load_years(admin):
+        await finish_year(admin, year.id)
+        copies = await archive_year(admin, year.id, folder)
+        assert (await attach_year(admin, year.id, folder)).files == copies.files
+        archived |= copies.files
+    assert archived

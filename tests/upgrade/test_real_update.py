@@ -25,7 +25,7 @@ from tests.support.templates import Template, Templates
 from tests.upgrade.golden.opening import assert_exports
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.lab import Writes, wait_until_held_back_by, wait_until_in_step, wait_until_outdated
-from tests.upgrade.new_features import Sequel
+from tests.upgrade.new_features import Sequel, archive_old_work
 from tests.upgrade.next_release import Release
 from tests.upgrade.old_app import App
 from tests.upgrade.previous_release import PREVIOUS_RULES, check_out, open_old_app
@@ -128,6 +128,7 @@ def test_school_is_updated_during_an_exam_and_gains_the_new_features(
         monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(school.nodes[-1].user_data))
         monkeypatch.chdir(school.folder)
         run_commands(Shell(room, capsys))
+        asyncio.run(archive_old_work(room.admin, school.folder))
 
 
 def test_old_app_reads_what_the_new_one_writes_until_the_last_update(

@@ -11,6 +11,7 @@ from lms_desktop.client.session import Role
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.tutor.tutor import TutorMode, TutorSettingRow
+from lms_desktop.school.years import SchoolYear
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.dialogs import (
     CopyCourseDialog,
@@ -32,6 +33,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
+from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
@@ -141,6 +143,14 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         lambda a: HandOverDialog(a.window, a.page.context, courses=[load_course(a).row.course]),
     ),
     "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
+    "archive year": (
+        "ines",
+        lambda a: ArchiveYearDialog(a.window, a.page.context, SchoolYear(1, "2026", 1, 2)),
+    ),
+    "attach year": (
+        "ines",
+        lambda a: AttachYearDialog(a.window, a.page.context, SchoolYear(1, "2026", 1, 2)),
+    ),
     "register kit": ("ines", lambda a: RegisterKitDialog(a.window, a.page.context)),
     "revoke kit": ("ines", lambda a: RevokeKitDialog(a.window, a.page.context)),
     "copy": (

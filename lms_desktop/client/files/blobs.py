@@ -15,7 +15,14 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidFileError, Node
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import FetchChunk, FetchManifest, GetChunkProgress, PutChunk, PutManifest
+from lms_desktop.protocol.local import (
+    YEAR_ARCHIVED,
+    FetchChunk,
+    FetchManifest,
+    GetChunkProgress,
+    PutChunk,
+    PutManifest,
+)
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.schema import ERASED_HASH
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
@@ -395,6 +402,14 @@ class StoredFiles:
 def _report_share(on_wait: _OnWait, before: int, length: int, fraction: float) -> None:
     """Report a read's progress when `fraction` of the chunk with its next `length` bytes has arrived."""
     on_wait(before + int(length * fraction))
+
+
+def year_archive_notice(*errors: Exception) -> str:
+    """Return the message that names a year archive, if one of the errors is for a file in it, or else ""."""
+    for error in errors:
+        if isinstance(error, NodeRequestError) and error.code == YEAR_ARCHIVED:
+            return str(error)
+    return ""
 
 
 def hash_mismatch_error() -> CannotDecryptError:

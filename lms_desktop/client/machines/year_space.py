@@ -1,7 +1,7 @@
 """The space that each school year's files take, and a forecast of when a storage node will be full."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -37,19 +37,21 @@ async def load_year_space(session: Session) -> list[YearSpace]:
     return [YearSpace(year, stored[year.id], freed[year.id]) for year in years]
 
 
-def format_space_forecast(years: Sequence[YearSpace], free_bytes: Mapping[str, int], today: int) -> str:
+def format_space_forecast(
+    years: Sequence[YearSpace], free_bytes: Sequence[tuple[str, int]], today: int
+) -> str:
     """Return a warning if a storage node will be full within a term, and otherwise "".
 
     Files are assumed to arrive at the rate of this year or of the last, whichever is higher.
 
     Args:
         years: In date order.
-        free_bytes: The space left for files, by the storage node's name.
+        free_bytes: Each storage node's name, and the space that it has left for files.
         today: A date's ordinal.
     """
     begun = [space for space in years if space.year.first <= today]
     needed = max((_bytes_per_term(space, today) for space in begun[-2:]), default=0)
-    names = [name for name, free in free_bytes.items() if free < needed]
+    names = [name for name, free in free_bytes if free < needed]
     if not names:
         return ""
     return _(

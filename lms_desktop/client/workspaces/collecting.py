@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.blobs import Progress, year_archive_notice
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
@@ -63,9 +63,9 @@ async def preview_collection(
         answer = await asyncio.to_thread(merge_answers, answers.of(row.student))
         history, has_unreadable = await storage.list_checkpoints(session, grading_list.row, row.student)
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
-        states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
+        states, errors = await storage.find_new_states(session, autosaves, history, WorkspaceState())
         state = _with_answer(await asyncio.to_thread(merge_all, states, now), answer)
-        is_complete = is_complete and workspaces.is_complete
+        is_complete = not errors and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
         if states or state.files or row.current_submission:
             reason = _skip_reason(grading_list, row, files, state.time, now)
@@ -75,7 +75,7 @@ async def preview_collection(
             (not reason and has_passed(row.due, now), _("Counts as late")),
             (has_unreadable, _("You cannot open some of the saved work")),
             (row.student in quarantined, _("A save from before a passphrase reset awaits the student")),
-            (not is_complete, _("Newer work is on a computer that is off")),
+            (not is_complete, year_archive_notice(*errors) or _("Newer work is on a computer that is off")),
             (
                 any(not file.is_starter for file in set(state.files).difference(files)),
                 _("Some files are not allowed"),

@@ -154,13 +154,13 @@ async def find_new_states(
     autosaves: Iterable[WorkspaceState],
     checkpoints: Iterable[WorkspaceCheckpoint],
     known: WorkspaceState,
-) -> tuple[list[WorkspaceState], bool]:
-    """Return the states that `known` has not seen, and whether none was left out as unavailable.
+) -> tuple[list[WorkspaceState], list[ClientError]]:
+    """Return the states that `known` has not seen, and the errors of those that are unavailable.
 
     Their blobs are fetched, so that an older complete state takes the place of one that was cut short.
     """
     states = [known]
-    missing = []
+    missing: dict[Dot, ClientError] = {}
     fetched = set(known.blobs)
     newest_first = sorted(autosaves, key=lambda state: -sum(counter for _replica, counter in state.clock))
     sources: list[WorkspaceState | WorkspaceCheckpoint] = [*newest_first, *checkpoints]
@@ -174,9 +174,10 @@ async def find_new_states(
                     await fetch_blob(session.link, manifest)
                     fetched.add(manifest)
                 states.append(state)
-            except UNAVAILABLE:
-                missing.append(source.dot)
-    return states[1:], all(any(state.has_seen(dot) for state in states) for dot in missing)
+            except UNAVAILABLE as error:
+                missing[source.dot] = error
+    errors = [error for dot, error in missing.items() if not any(state.has_seen(dot) for state in states)]
+    return states[1:], errors
 
 
 async def release_checkpointed(session: Session, after_ms: int = RELEASE_AFTER_MS) -> None:

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
-from lms_desktop.client.files.blobs import Progress, upload_files
+from lms_desktop.client.files.blobs import Progress, upload_files, year_archive_notice
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.latest_values import ReceivedValue
@@ -79,6 +79,7 @@ class Workspace:
     Attributes:
         is_durable: `state` is on enough computers to survive the loss of this one.
         is_complete: No newer work is known to be out of reach.
+        archive_notice: Names the year archive if such work is in one, and is otherwise "".
         warning: Why earlier work may be missing from the folder, or "". That work is never overwritten.
         quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.
         error: Why the last sync failed, or "".
@@ -97,6 +98,7 @@ class Workspace:
         self._starter_source: Assignment | None = None
         self.is_open = False
         self.is_durable = self.is_complete = True
+        self.archive_notice = ""
         self.error = self.warning = ""
         self.quarantined: list[tuple[ReceivedValue, WorkspaceState]] = []
         self.uploaded_bytes = 0
@@ -178,9 +180,11 @@ class Workspace:
                 self.is_open = True
             await self._record_changes()
             saved, history = await self._read_saved(thorough=True)
-            states, self.is_complete = await storage.find_new_states(
+            states, errors = await storage.find_new_states(
                 session, [*saved.of(session.person.number), *confirmed], history, self.state
             )
+            self.is_complete = not errors
+            self.archive_notice = year_archive_notice(*errors)
             merged = await self._merge([*states, await self._load_starter()])
             await self._check_out(merged, on_progress)
             for state in states:

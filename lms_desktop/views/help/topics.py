@@ -146,6 +146,8 @@ DIALOG_TOPICS = {
     "classes": "guides/administrator.md#manage-classes",
     "member_dates": "guides/administrator.md#correct-dates-of-joining-and-leaving",
     "hand_over": "guides/administrator.md#hand-over-courses",
+    "year_archive": "guides/administrator.md#archive-a-years-files",
+    "year_attach": "guides/administrator.md#attach-a-year-archive",
     "stick_backup": "guides/administrator.md#back-up-to-a-usb-stick",
     "models": "guides/administrator.md#set-up-the-tutor",
     "doctor": "guides/administrator.md#diagnose-a-problem",

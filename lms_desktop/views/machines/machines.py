@@ -17,6 +17,7 @@ from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pg
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.machines.language_models import ModelsDialog
 from lms_desktop.views.machines.machine_dialogs import (
@@ -26,6 +27,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.year_space import YearSpacePanel
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -116,14 +118,15 @@ def _format_tutor_problems(overview: api.MachinesOverview) -> str:
 class MachinesPage(Page):
     """Lists the school's machines, refreshed every two seconds. Only administrators get the actions."""
 
-    reload_on = Changes.MACHINES
+    reload_on = Changes.MACHINES | Changes.SCHOOL
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._overview: api.MachinesOverview | None = None
         self._is_administrator = context.session.person.role == Role.ADMINISTRATOR
         self._summary = label("", "muted")
-        self._free_space = label("", "muted", wrap=True)
+        self.space = YearSpacePanel(context)
+        self._is_space_stale = False
         self.table = self._build_table()
         self.attempts = self._build_attempts_table()
         self._attempts_title = label(_("Rejected connections"), "section")
@@ -131,7 +134,7 @@ class MachinesPage(Page):
         content = ScrollPage(
             self._build_header(),
             self.table,
-            self._free_space,
+            self.space,
             self._tutors,
             8,
             self._attempts_title,
@@ -204,6 +207,7 @@ class MachinesPage(Page):
         return (
             self._alarm,
             self._storage_warning,
+            self.space.forecast,
             self._divergence,
             hbox(self._rebuild, self._recover_button, None),
             self._clock,
@@ -329,17 +333,16 @@ class MachinesPage(Page):
     async def load(self) -> None:
         overview = await api.load_overview(self.session)
         if self._overview is None or overview.online_storage != self._overview.online_storage:
-            self.tasks.start(self._load_free_space(), key="free_space")
+            self._is_space_stale = True
+        if self._is_space_stale and not self.tasks.is_running("space"):
+            self._is_space_stale = False
+            self.tasks.start(self.space.load(overview.machines), key="space")
         self.show_machines(overview)
 
-    async def _load_free_space(self) -> None:
-        free = await api.load_free_space(self.session)
-        sizes = ", ".join(
-            f"{row.name} ({format_size(free[row.machine])})"
-            for row in self.table.rows.rows
-            if row.machine in free
-        )
-        self._free_space.setText(_("Space left for files: {sizes}").format(sizes=sizes) if sizes else "")
+    def on_changes(self, changes: ChangeSet) -> None:
+        if changes.areas & Changes.SCHOOL:
+            self._is_space_stale = True
+        super().on_changes(changes)
 
     def show_machines(self, overview: api.MachinesOverview) -> None:
         """Update the tables, banners and buttons."""

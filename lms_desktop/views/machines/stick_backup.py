@@ -6,20 +6,17 @@ import asyncio
 from functools import partial
 from pathlib import Path
 
-from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.backup import format_missing_files
 from lms_desktop.client.machines.stick_backup import back_up_to_stick
 from lms_desktop.i18n import _
-from lms_desktop.system.drives import list_removable_drives
+from lms_desktop.views.machines.drive_picker import DrivePicker
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import Dialog, choose_folder, form_field, was_suspended
-from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.common import Banner, label, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, was_suspended
 
-DRIVE_POLL_MS = 1000
 PROGRESS_STEPS = 1000
 
 
@@ -31,17 +28,7 @@ class StickBackupDialog(Dialog):
         self._context = context
         self._backup: asyncio.Task[None] | None = None
         self._is_open = True
-        self._listed: list[Path] = []
-        self._other_folders: list[Path] = []
-        self._drive = DropDown("stick_backup.drive", _("USB stick"))
-        self._drive.setPlaceholderText(_("Plug in a stick, and open it once in the file manager"))
-        self._drive.elide_to(30)
-        other = button(
-            _("&Other drive ..."),
-            "stick_backup.other",
-            on_click=lambda: choose_folder(self, _("Choose a backup folder"), self._add_folder),
-        )
-        self._choice = wrap_layout(vbox(form_field(_("&USB stick"), self._drive), hbox(other, None)))
+        self._choice = DrivePicker(self, "stick_backup", _("&USB stick"), _("&Other drive ..."))
         self._bar = named(QProgressBar(), "stick_backup.progress", _("Progress"))
         self._bar.setRange(0, PROGRESS_STEPS)
         self._bar.setTextVisible(False)
@@ -53,35 +40,11 @@ class StickBackupDialog(Dialog):
         )
         self.add(label(text, wrap=True), self._choice)
         self.add_status(self._bar, self._status)
-        self._timer = QTimer(self, interval=DRIVE_POLL_MS)
-        self._timer.timeout.connect(self._poll_drives)
-        self._timer.start()
         self.finished.connect(self._on_finished)
-        self._poll_drives()
-
-    def _poll_drives(self) -> None:
-        if not self.tasks.is_running("drives") and self._backup is None:
-            self.tasks.start(self._list_drives(), key="drives")
-
-    def _add_folder(self, folder: Path) -> None:
-        self._other_folders = [folder]
-        self._show_folders([folder])
-
-    async def _list_drives(self) -> None:
-        drives = await asyncio.to_thread(list_removable_drives)
-        self._show_folders(list(dict.fromkeys([*self._other_folders, *drives])))
-
-    def _show_folders(self, folders: list[Path]) -> None:
-        if folders == self._listed:
-            return
-        selected = self._drive.currentText()
-        self._listed = folders
-        self._drive.clear()
-        self._drive.addItems([str(folder) for folder in folders])
-        self._drive.setCurrentIndex(max(self._drive.findText(selected), 0))
 
     def submit(self) -> None:
-        if not self._listed:
+        folder = self._choice.folder
+        if folder is None:
             self.error_banner.set_message(
                 _(
                     "No USB stick was found. Plug one in and open it in the file manager, or choose "
@@ -91,13 +54,11 @@ class StickBackupDialog(Dialog):
         elif self._backup is None:
             self.error_banner.set_message("")
             self._set_running(True)
-            folder = self._listed[self._drive.currentIndex()]
             self._backup = self._context.run_in_background(self._back_up(folder))
 
     def _on_finished(self) -> None:
         """Stop the backup, unless the lock screen closed the dialog: a backup can outlast the idle limit."""
         self._is_open = False
-        self._timer.stop()
         if self._backup is not None and not was_suspended(self):
             self._backup.cancel()
 

@@ -7,6 +7,7 @@ from PySide6.QtGui import QImage, QPainter
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.files.blobs import year_archive_notice
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.session import Session
 from lms_desktop.documents.preview.embeds import render_scan
@@ -21,6 +22,9 @@ class ScanImages(QObject):
     Args:
         max_side: Larger images are reduced to this many pixels.
         capacity: How many images it keeps, and how many requests. It must exceed the number on screen.
+
+    Attributes:
+        archive_notice: Names the year archive if the latest image that failed is in one, and is otherwise "".
     """
 
     loaded = Signal()
@@ -32,6 +36,7 @@ class ScanImages(QObject):
         self._capacity = capacity
         self._images: OrderedDict[RecordBlob, QImage] = OrderedDict()
         self._requests: deque[RecordBlob] = deque(maxlen=capacity)
+        self.archive_notice = ""
         self._loader = LatestTask(owner)
 
     def request(self, blob: RecordBlob) -> QImage | None:
@@ -71,7 +76,8 @@ class ScanImages(QObject):
     async def _load(self, blob: RecordBlob) -> QImage:
         try:
             scan = await render_scan(await read_blob(self._session, blob), self._max_side)
-        except (ClientError, ResourceLimitError):
+        except (ClientError, ResourceLimitError) as error:
+            self.archive_notice = year_archive_notice(error)
             return QImage()
         if scan is None or len(scan.pixels) != 4 * scan.width * scan.height:
             return QImage()

@@ -80,7 +80,8 @@ class ScanPreview(QWidget):
             self._status.set_full_text(_("Loading ..."))
             image = tile.request_thumbnail(self._thumbnails)
         elif image.isNull():
-            self._status.set_full_text(_("This page could not be loaded. Press F5 to try again."))
+            failure = _("This page could not be loaded. Press F5 to try again.")
+            self._status.set_full_text(self._images.archive_notice or failure)
         else:
             self._status.set_full_text(tile.source)
         self.canvas.image = QImage() if image is None else image

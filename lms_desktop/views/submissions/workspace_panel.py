@@ -382,7 +382,9 @@ def _warning_text(workspace: Workspace) -> str:
     lines = list(dict.fromkeys(["" if workspace.quarantined else workspace.warning, workspace.error]))
     if unsynced := workspace.unsynced:
         lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
-    if not workspace.is_complete:
+    if workspace.archive_notice:
+        lines.append(workspace.archive_notice)
+    elif not workspace.is_complete:
         lines.append(_("Some files are on a computer that is off. Turn it on, then open the folder again."))
     if conflicts := workspace.conflicts:
         text = _("A file was changed in two places. Copy what you need from {names}, then delete it.")

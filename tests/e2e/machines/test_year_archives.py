@@ -3,8 +3,10 @@
 import asyncio
 import contextlib
 import errno
+import io
 import os
 import shutil
+import zipfile
 from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import patch
@@ -12,6 +14,7 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.backup import destination
+from lms_desktop.cli import year as year_cli
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses.years import finish_year, load_years
@@ -20,12 +23,14 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
 from lms_desktop.client.machines.year_space import load_year_space
+from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
 from lms_desktop.protocol.local import ItemState, ListMachines
 from lms_desktop.school.courses.courses import CourseArchive
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.school.year_archives import YearFilesAttach, file_fingerprint
 from tests.e2e.lab import Classroom, has_blob, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, restore_latest
@@ -33,7 +38,14 @@ from tests.support.drives import stick as stick
 from tests.support.polling import eventually, until
 from tests.support.returned_scripts import release_grade
 from tests.support.terms import define_terms
-from tests.support.year_archives import archive_year, attach_year, ignore_progress, two_drives, write_copies
+from tests.support.year_archives import (
+    archive_year,
+    attach_year,
+    folders_as_drives,
+    ignore_progress,
+    two_drives,
+    write_copies,
+)
 
 WORK = bytes(range(256)) * 10_000  # Two of these fill more than one part.
 
@@ -213,3 +225,52 @@ def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_
     (node,) = create_demo_nodes(tmp_path / "new", ("N",))
     with contextlib.closing(node):
         asyncio.run(scenario(node))
+
+
+@pytest.mark.slow
+def test_a_script_archives_and_attaches_and_a_data_export_names_the_archive(
+    classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    year = asyncio.run(teach_and_finish(classroom, tmp_path))
+    (node,) = classroom.school.nodes
+    red, blue = map(str, two_drives(tmp_path))
+    monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(node.user_data))
+
+    def run(*arguments: str) -> int:
+        credentials = f"ines\n{classroom.passphrase('ines')}".encode()
+        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(credentials)))
+        with folders_as_drives():
+            return year_cli.main([*arguments, "--credentials", "-", "--data", str(node.data)])
+
+    assert run("archive", year.name, red, blue) == 0
+    assert asyncio.run(load_year_space(classroom.admin))[0].freed_bytes == 0
+    assert run("archive", year.name, red, blue, "--free") == 0
+    wait_until_freed(node)
+    student = classroom.students[0]
+    export = tmp_path / "data.zip"
+    asyncio.run(export_student_data(student, student=student.person.number, destination=export))
+    with zipfile.ZipFile(export) as contents:
+        assert f"year archive {year.name}" in contents.read("index.html").decode()
+    assert run("attach", year.name, blue) == 0
+    assert asyncio.run(read_work(classroom, year.versions[0])) == WORK
+
+
+@pytest.mark.slow
+def test_a_missing_file_is_not_freed_and_an_archive_can_supply_it(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        admin = classroom.admin
+        year = await teach_and_finish(classroom, tmp_path)
+        version = year.versions[0]
+        await archive_year(admin, year.id, tmp_path)
+        wait_until_freed(classroom.school.nodes[0])
+        # The file is now deleted but not listed, as after a disaster recovery that lost its command.
+        await admin.send(YearFilesAttach(year.id, (file_fingerprint(version.manifest),)), label="")
+        copies = await archive_year(admin, year.id, tmp_path / "new drives")
+        assert not copies.files
+        assert copies.unavailable == 1
+        await attach_year(admin, year.id, tmp_path)
+        assert await read_work(classroom, version) == WORK
+
+    asyncio.run(scenario())

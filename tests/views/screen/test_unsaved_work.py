@@ -46,7 +46,7 @@ WITHOUT_AUTOSAVE = {
     "CheckCardDialog": "a search box",
     **dict.fromkeys(("CoefficientDialog", "SplitPagesDialog"), "one number"),
     "CloseTermDialog": "chooses the term to close, which must be decided each time",
-    "StickBackupDialog": "chooses one of the drives that are plugged in",
+    "AttachYearDialog": "chooses a course and one of the drives that are plugged in",
     "YearSetupDialog": "read-only",
     **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "AppointmentDialog": "nobody is signed in, so there is no key to encrypt an autosave with",

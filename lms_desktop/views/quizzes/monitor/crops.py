@@ -119,6 +119,8 @@ class CropView(QWidget):
             return _("The page with this question is missing from the script.")
         if len(self._by_page) < len(self._pages):
             return _("Loading ...")
+        if self._images.archive_notice:
+            return self._images.archive_notice
         return _("This page is not available. Turn on the computer that imported it, or scan it again.")
 
     @property

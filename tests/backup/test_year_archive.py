@@ -1,0 +1,37 @@
+"""The format of a year archive, which later releases must still read."""
+
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.backup.destination import write_part_file
+from lms_desktop.backup.errors import UnsupportedBackupFormatError
+from lms_desktop.backup.year_archive import ArchiveCopy, ArchivedChunk, ArchiveInventory
+from lms_desktop.trust.manifest import Manifest, chunk_hash
+
+
+def test_format_1_is_read_and_a_newer_one_is_reported(tmp_path: Path) -> None:
+    folder = tmp_path / "lms-year-archive-0001020304050607-ff"
+    (folder / "parts").mkdir(parents=True)
+    digest = chunk_hash(b"ab")
+    write_part_file(
+        folder, b"LMS year archive 1\n\x91\x91\x92\x93\x02\x02\x91\xc4\x20" + digest + b"\xc4\x02ab"
+    )
+    copy = ArchiveCopy(tmp_path, bytes(range(32)), 255)
+    (part,) = copy.list_parts()
+    assert copy.read_part(part) == (ArchivedChunk(Manifest(2, 2, (digest,)), b"ab"),)
+
+    part.unlink()
+    write_part_file(folder, b"LMS year archive 2\n")
+    with pytest.raises(UnsupportedBackupFormatError):
+        copy.read_part(copy.list_parts()[0])
+
+
+def test_a_file_counts_only_with_all_of_its_own_chunks() -> None:
+    manifest = Manifest(2, 1, (chunk_hash(b"a"), chunk_hash(b"b")))
+    inventory = ArchiveInventory()
+    inventory.add([ArchivedChunk(manifest, data) for data in (b"b", b"b", b"x")])
+    assert not inventory.complete
+    first = ArchivedChunk(manifest, b"a")
+    inventory.add([first])
+    assert inventory.complete == {first.file}
