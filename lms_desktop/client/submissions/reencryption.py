@@ -52,7 +52,8 @@ async def list_stranded(session: Session, keys: PersonKeys) -> list[Envelope]:
         if row.kind != Submission.KIND or row.code not in _STRANDING_OUTCOMES or row.is_resolved:
             continue
         with suppress(InvalidDataError):  # The entry has been erased.
-            envelope = Envelope.parse(await session.link.call(GetCommand(row.position)) or b"")
+            raw = await session.link.call(GetCommand(row.position))
+            envelope = Envelope.parse(raw or b"")
             own_keys = (*session.keys.decryption_keys, *keys.decryption_keys)
             is_copied = any(_copy_id(key, envelope).reference in sent for key in own_keys)
             if not is_copied and await _may_copy(session, keys, row, envelope):
