@@ -174,7 +174,6 @@ _TEACHING_GUIDES = (
     "guides/languages.md",
     "guides/next-year.md",
     "guides/data-protection.md",
-    "known-limitations.md",
     "tutorial.md",
 )
 _ADMINISTRATION_GUIDES = (
