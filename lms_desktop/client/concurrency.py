@@ -17,10 +17,15 @@ async def run_concurrently(items: Iterable[T], action: Callable[[T], Awaitable[N
         async with semaphore:
             await action(item)
 
-    try:
+    async def run_all() -> None:
         async with asyncio.TaskGroup() as group:
             for item in items:
                 group.create_task(run(item))
+
+    try:
+        # In Python 3.11.2, a failed group leaves its task marked as cancelled, and each later timeout in that
+        # task then raises `CancelledError`. The group therefore gets a task of its own.
+        await asyncio.create_task(run_all())
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from errors
 
