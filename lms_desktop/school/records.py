@@ -867,6 +867,28 @@ def list_records(  # noqa: PLR0913
     return fetch_rows(RecordRow, db.execute(sql, params))
 
 
+class UnreleasedAttachmentRow(Row):
+    """A student who has unreleased `Readers.WITH_GRADE` records, and when the oldest was saved (Unix ms)."""
+
+    student: int
+    timestamp: int
+
+
+@query
+def list_unreleased_attachments(db: Database, course: int, assignment: int) -> list[UnreleasedAttachmentRow]:
+    """Return the students whose records wait for a grade's release. Replaced and erased ones are ignored."""
+    types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.WITH_GRADE]
+    sql = """
+        SELECT u.student, min(i.timestamp) AS timestamp FROM (
+            SELECT item, student, is_released, max(position) FROM school_records
+            WHERE course = ? AND type IN (SELECT value FROM json_each(?)) AND assignment = ?
+            GROUP BY type, student, slot) u
+        CROSS JOIN school_items i ON i.item = u.item
+        WHERE NOT u.is_released AND i.staff_wrapped_key <> x'00' GROUP BY u.student"""
+    params = (course, msgspec.json.encode(types).decode(), assignment)
+    return fetch_rows(UnreleasedAttachmentRow, db.execute(sql, params))
+
+
 @query
 def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
     """Return the public records that are still unreadable although their assignment has been published.

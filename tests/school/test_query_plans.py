@@ -39,6 +39,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.list_unread_replies, (1,)),
     (attendance.list_lesson_changes, (1, 1, 2)),
     (attendance.list_attendees, (1,)),
+    (records.list_unreleased_attachments, (1, 1)),
     (placements.list_placements, (1,)),
     (placements.count_unassigned_scans, (1,)),
     (placements.get_page_student, (1, 1, 1)),

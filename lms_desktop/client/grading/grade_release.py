@@ -223,7 +223,7 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
 
     Returns:
         The commands that were sent: one for each batch of drafts, and one for each grade that was already
-        released and is released again because its script has changed.
+        released and is released again because its script has changed or its release was interrupted.
 
     Raises:
         InvalidInputError: The preview has no grade to release, or a script has changed since.
@@ -275,7 +275,7 @@ async def _wrap_grade_keys(
 
 
 async def _release_again(session: Session, row: GradingRow) -> WriteResult:
-    """Release an unchanged grade as a new revision, to notify the student that their script changed."""
+    """Release an unchanged grade as a new revision, to share its attachments and notify the student."""
     grade = row.saved_grade
     if grade is None or await find_grade_to_replace(session, row.assignment, row) != row.grade:
         raise CommandRejectedError(Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=row.name)

@@ -51,6 +51,7 @@ from lms_desktop.school.courses.courses import CourseRow, list_members
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.queries import IdFilter
+from lms_desktop.school.records import list_unreleased_attachments
 from lms_desktop.school.submissions.partners import PartnerRow, list_partners
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
@@ -87,6 +88,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         shared_times: The (ID, penalty time) of classmates' submissions that the student's grades may be for.
         has_copied_grade: `saved_grade` is an unedited copy of the submitter's grade.
         graded_at: When `saved_grade` was committed (Unix ms), or 0.
+        is_release_unfinished: The grade was released without the annotations or quiz results that it had.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -111,6 +113,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     shared_times: Annotated[tuple[tuple[int, int], ...], Since(3)] = ()
     has_copied_grade: Annotated[bool, Since(3)] = False
     graded_at: Annotated[int, Since(3)] = 0
+    is_release_unfinished: Annotated[bool, Since(3)] = False
 
     def facts(self, now: int) -> WorkFacts:
         """Add what the grader knows: the decrypted grades and script, and any autosave on this computer."""
@@ -253,7 +256,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     @property
     def has_unreleased_changes(self) -> bool:
         """Whether the saved grade, or the work that it refers to, differs from what the student sees."""
-        if self.is_script_changed_since_release:
+        if self.is_script_changed_since_release or self.is_release_unfinished:
             return True
         saved = self.saved_grade, self.saved_choice.submission
         return self.saved_grade is not None and saved != (self.released_grade, self.released_submission)
@@ -373,9 +376,26 @@ async def load_grading_list(
         partners=await session.query(list_partners, assignment, 0) if session.supports(PartnerRow) else (),
         shared_times=await _load_shared_times(session, statuses, versions, grades),
         scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
+        # The rest of a release may still be in the outbox.
+        unfinished_releases=set() if uncommitted else await _find_unfinished_releases(session, row, statuses),
     )
     rows = tuple(map(builder.build, statuses))
     return GradingList(row, course, rows, files.lists, files.generated, rubric, regrades)
+
+
+async def _find_unfinished_releases(
+    session: Session, assignment: AssignmentRow, statuses: Sequence[SubmissionStatusRow]
+) -> set[int]:
+    """Return the students who lack records that should have been released with their grade.
+
+    Those records follow the grade in another command, so a power cut can come between the two. For a test on
+    paper, `ScriptStatus.differs_from_release` notices that instead.
+    """
+    released_at = {status.student: status.released_at for status in statuses if status.released_at}
+    if not released_at or assignment.content.kind.has_scripts:
+        return set()
+    rows = await session.query(list_unreleased_attachments, assignment.course, assignment.assignment)
+    return {row.student for row in rows if row.timestamp < released_at.get(row.student, 0)}
 
 
 async def _load_work(
@@ -528,6 +548,7 @@ class _RowBuilder:
     scripts: Mapping[int, ScriptStatus]
     partners: Sequence[PartnerRow]
     shared_times: Mapping[int, tuple[tuple[int, int], ...]]
+    unfinished_releases: set[int]
 
     def build(self, status: SubmissionStatusRow) -> GradingRow:
         grades = self.grades
@@ -561,6 +582,7 @@ class _RowBuilder:
             shared_times=self.shared_times.get(status.student, ()),
             has_copied_grade=grade is not None and grade.is_copy,
             graded_at=0 if grade is None else grade.timestamp,
+            is_release_unfinished=status.student in self.unfinished_releases,
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
 
