@@ -244,6 +244,20 @@ class StartYear(Action):
     teachers: dict[Group, str] = field(default_factory=dict)
 
 
+@dataclass(frozen=True)
+class ArchiveYear(Action):
+    """Copy a finished year's submitted files and scans to two drives, and free them on every computer."""
+
+    year: int
+
+
+@dataclass(frozen=True)
+class AttachYear(Action):
+    """Bring a year's files back from one of its drives."""
+
+    year: int
+
+
 # Teachers
 
 
@@ -416,8 +430,16 @@ class During(Action):
 
 
 @dataclass(frozen=True)
+class WhileOff(Action):
+    """A computer is switched off throughout an action that does not use it."""
+
+    computer: str
+    action: Action
+
+
+@dataclass(frozen=True)
 class BackUp(ComputerAction):
-    """Make a backup now. From then on, the school also makes one every night."""
+    """Add a backup to the school's folder, which keeps the latest three."""
 
 
 @dataclass(frozen=True)

@@ -22,6 +22,7 @@ from tests.e2e.gradebook.model.years import classwork
 from tests.e2e.gradebook.model.years.actions import ADMINISTRATOR, Course, Group
 from tests.e2e.gradebook.model.years.driver import Driver
 from tests.e2e.gradebook.model.years.oracle import Attendance, Card, Oracle, Report, class_of
+from tests.support.polling import eventually
 
 
 async def check_years(driver: Driver, oracle: Oracle, years: tuple[int, ...]) -> None:
@@ -31,6 +32,7 @@ async def check_years(driver: Driver, oracle: Oracle, years: tuple[int, ...]) ->
     expect("leavers", {driver.person_with(row.person) for row in accounts if not row.active}, oracle.inactive)
     for year in years:
         await _check_lists(driver, oracle, year)
+        await driver.check_files(year)
         for course in oracle.courses(year):
             await _check_gradebook(driver, oracle, course)
             await _check_work(driver, oracle, course)
@@ -105,6 +107,9 @@ async def _check_work(driver: Driver, oracle: Oracle, course: Course) -> None:
         row = await driver.find_assignment(course, assignment)
         work = classwork.KINDS[assignment.kind](driver.teacher(course), row)
         predicted = book.work_for(assignment)
+        if course.year in oracle.archived and assignment.kind in ("files", "paper") and predicted:
+            await eventually(work.is_archived, f"{assignment.title} in {course} to be archived")
+            continue
         actual = {driver.person_with(student_id): text for student_id, text in (await work.read()).items()}
         expect(f"work for {assignment.title} in {course}", actual, predicted)
         if course.year in oracle.finished:

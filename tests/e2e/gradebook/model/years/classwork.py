@@ -19,7 +19,7 @@ from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.discussions.topics import load_discussion, load_student_posts, write_post
-from lms_desktop.client.errors import ContentErasedError
+from lms_desktop.client.errors import ContentErasedError, NodeRequestError
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.paper.scripts import load_scripts, read_page_image
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -96,6 +96,14 @@ class Classwork(ABC):
         pieces = [piece async for piece in self._read_each()]
         assert len(dict(pieces)) == len(pieces), f"work was stored twice: {pieces}"
         return dict(pieces)
+
+    async def is_archived(self) -> bool:
+        """Return whether opening the work refers the teacher to a year archive."""
+        try:
+            await self.read()
+        except NodeRequestError as error:
+            return error.code == "year_archived"
+        return False
 
 
 class _Files(Classwork):

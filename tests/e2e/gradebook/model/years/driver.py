@@ -5,7 +5,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 from datetime import date, datetime, time
-from functools import cached_property, singledispatchmethod
+from functools import cached_property, partial, singledispatchmethod
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -31,6 +31,7 @@ from lms_desktop.client.grading.grade_release import preview_release, release_gr
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rewrap_requests import request_rewraps
+from lms_desktop.client.machines.year_archives import list_year_files
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
@@ -61,8 +62,9 @@ from tests.e2e.gradebook.model.years.actions import (
     Term,
 )
 from tests.e2e.gui.term import clock
+from tests.e2e.lab import has_blob
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support import accounts
+from tests.support import accounts, year_archives
 from tests.support.attendance import mark_lesson
 from tests.support.polling import eventually
 
@@ -140,6 +142,18 @@ class Driver:
 
     async def check_computers(self) -> None:
         """Check that the computers agree with each other."""
+
+    async def check_files(self, year: int) -> None:
+        """Wait until every storage node has the files of a year, except those that were archived."""
+        files = await list_year_files(self.admin, self.years[year].id)
+
+        def has_only_stored_files(node: DemoNode) -> bool:
+            return {
+                file for file in files.stored | files.freed if has_blob(node, file)
+            } == files.stored.keys()
+
+        for node in self.school.nodes:
+            await eventually(partial(has_only_stored_files, node), f"the files of year {year} on {node.name}")
 
     async def _rewrap(self) -> None:
         """Let every teacher's app do its background work."""
@@ -345,6 +359,16 @@ class Driver:
                 by_title[new.title] if isinstance(new, Course) else by_class[self.class_ids[new]]
             )
             self._teachers.setdefault(new, action.teachers.get(old, self._teachers[old]))
+
+    @perform.register
+    async def _archive_year(self, action: actions.ArchiveYear) -> None:
+        copies = await year_archives.archive_year(self.admin, self.years[action.year].id, self.school.folder)
+        assert not copies.problems, copies.problems
+
+    @perform.register
+    async def _attach_year(self, action: actions.AttachYear) -> None:
+        loaded = await year_archives.attach_year(self.admin, self.years[action.year].id, self.school.folder)
+        assert not loaded.problems, loaded.problems
 
     # Teachers
 

@@ -17,8 +17,11 @@ from typing import Any
 from unittest.mock import patch
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.link import ConnectionChanged, Event
+from lms_desktop.client.machines.backup import configure_backup
 from lms_desktop.client.people.people import list_accounts
+from lms_desktop.client.report_cards.issuing import share_issued_grades
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import (
@@ -39,6 +42,7 @@ from tests.e2e.gradebook.model.years.actions import ADMINISTRATOR
 from tests.e2e.gradebook.model.years.driver import Driver
 from tests.e2e.lab import sign_in
 from tests.support.backups import back_up, restore_latest
+from tests.support.exam_attempts import wait_for_quorum
 from tests.support.network import Network
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -158,9 +162,19 @@ class LabDriver(Driver):
                     await self._injector.inject(fault)
             case actions.During():
                 await self._run_during_fault(action)
+            case actions.WhileOff(computer, inner):
+                await self.check_computers()
+                async with self._recovering():
+                    await asyncio.to_thread(self._lab.node(computer).stop)
+                    await wait_for_voters(tuple(node for node in self._lab.nodes if node.is_alive))
+                    await wait_for_quorum(self.admin, True)
+                    await self.perform(inner)
+                    self._lab.node(computer).start()
             case actions.BackUp():
                 await self.check_computers()
                 await back_up(self.admin, self._backups)
+                # Otherwise every jump of the clock would start a nightly backup.
+                await configure_backup(self.admin, folder="", hour=2, keep=3)
             case actions.Restore():
                 async with self._recovering():
                     await self._restore()
@@ -194,7 +208,14 @@ class LabDriver(Driver):
             assert await self.admin.link.call(GetCommandResult(*item.key)), f"a command was lost: {item}"
         if not running.result():
             self.repeats += 1
+            if isinstance(action.action, actions.IssueGrades):
+                await self._open_gradebook(action.action.course)
             await self.run(action.action)
+
+    async def _open_gradebook(self, course: actions.Course) -> None:
+        """Do what the gradebook page does to complete an interrupted issue of grades."""
+        teacher = self.teacher(course)
+        await share_issued_grades(teacher, await load_gradebook(teacher, course=self.course_ids[course]))
 
     async def _rejoin(self, machine: Machine) -> None:
         """Add the computer that replaces a storage node, and remove the old one, from the workstation."""

@@ -51,6 +51,8 @@ RESUMABLE = (
     actions.HandOver,
     actions.SetRecordsKeeper,
     actions.Erase,
+    actions.ArchiveYear,
+    actions.AttachYear,
 )
 """The actions that a user can simply start again after a fault."""
 
@@ -89,7 +91,7 @@ class ClassworkWriter(StoryWriter):
 
 
 class _LabWriter(ClassworkWriter):
-    """Makes each of the rare events happen once, at the end of a random term's lessons."""
+    """Adds yearly archives and backups, and makes each rare event happen once, after a term's lessons."""
 
     def __init__(self, seed: int, years: int) -> None:
         super().__init__(seed)
@@ -98,15 +100,30 @@ class _LabWriter(ClassworkWriter):
             (self._random.choice(terms[1:]), self._lose_teacher),
             (self._random.choice(terms[1:]), self._replace_computer),
             (self._random.choice(terms[years:-1]), self._restore),
+            (terms[-1], self._attach_year),
         ]
 
     def _teach(self, term: Term) -> Iterator[Action]:
         yield from super()._teach(term)
-        if term.number == 1:
+        if term.number == 0:
+            yield from self._archive_finished_years()
+        else:
             yield actions.BackUp()
         for event_term, event in self._events:
             if event_term == term:
                 yield from event()
+
+    def _archive_finished_years(self) -> Iterator[Action]:
+        for year in sorted(self.school.finished - self.school.archived):
+            archive = actions.ArchiveYear(year)
+            if self.school.archived:
+                yield archive
+            else:
+                yield actions.WhileOff(COMPUTERS[STORAGE_NODES - 1], archive)
+                yield actions.Check((year,))
+
+    def _attach_year(self) -> Iterator[Action]:
+        yield from map(actions.AttachYear, sorted(self.school.archived)[:1])
 
     def _lose_teacher(self) -> Iterator[Action]:
         leaver = self.school.teachers[self._random.choice(self.school.courses(self._term.year))]

@@ -109,6 +109,7 @@ class Oracle:
         self.terms: dict[Term, Dates] = {}
         self.closed: dict[Term, dict[str, str]] = {}
         self.finished: set[int] = set()
+        self.archived: set[int] = set()
         self.names: dict[str, str] = {}
         self.staff: list[str] = []
         self.inactive: set[str] = set()
@@ -398,6 +399,14 @@ class Oracle:
         return leavers
 
     @apply.register
+    def _archive_year(self, action: actions.ArchiveYear) -> None:
+        self.archived.add(action.year)
+
+    @apply.register
+    def _attach_year(self, action: actions.AttachYear) -> None:
+        self.archived.remove(action.year)
+
+    @apply.register
     def _sign_in(self, action: actions.SignIn) -> None:
         for course, book in self.books.items():
             if self.teachers[course] == action.teacher and not book.assignments:
@@ -497,5 +506,5 @@ class Oracle:
         self.apply(action.grade)
 
     @apply.register
-    def _interrupted(self, action: actions.Interrupted | actions.During) -> None:
+    def _interrupted(self, action: actions.Interrupted | actions.During | actions.WhileOff) -> None:
         self.apply(action.action)

@@ -26,7 +26,7 @@ def count_actions(story: list[actions.Action]) -> Counter[str]:
         counts[type(action).__name__] += 1
         if isinstance(action, actions.Inject | actions.During):
             counts[action.fault.kind.value] += 1
-        if isinstance(action, actions.During):
+        if isinstance(action, actions.During | actions.WhileOff):
             counts += count_actions([action.action])
         if isinstance(action, actions.Submit):
             counts[action.assignment.kind] += len(action.work)
