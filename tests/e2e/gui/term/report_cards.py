@@ -180,6 +180,7 @@ async def change_a_grade(story: Story) -> None:
     await grade(omar, HISTORY, "Map test", {MIA: "5", YUSUF: "20"})
     await grade(omar, HISTORY, "Essay", {MIA: "48"})
     await omar.open_course(HISTORY, "Gradebook")
+    await omar.choose("gradebook.term", "Autumn")
     await omar.click("gradebook.term_grades")
     assert _statuses(omar) == ["Out of date", "Up to date"]
     await story.photograph("out-of-date-grade", omar)
