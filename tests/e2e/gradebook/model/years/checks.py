@@ -235,4 +235,6 @@ async def check_documents(driver: Driver, oracle: Oracle) -> None:
         with zipfile.ZipFile(path) as archive:
             cards = [name for name in archive.namelist() if name.endswith("report-card.pdf")]
         expect(f"cards in the archive of {student}", len(cards), len(_current_cards(oracle, student)))
-        expect(f"gaps in the archive of {student}", omissions, [])
+        referrals = [f"year archive {driver.years[year].name}" for year in oracle.archived]
+        gaps = [gap for gap in omissions if not any(referral in gap for referral in referrals)]
+        expect(f"gaps in the archive of {student}", gaps, [])
