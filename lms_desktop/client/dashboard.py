@@ -87,6 +87,7 @@ class InstructorOverview:
         unread_materials: Recent materials that some students have not read.
         attendance_courses: The courses in which the user can take attendance.
         has_students: Whether the user teaches a current course that has any.
+        has_courses: Whether the user teaches a current course.
     """
 
     to_grade: Sequence[GradingSummaryRow]
@@ -98,6 +99,7 @@ class InstructorOverview:
     colours: CourseColours = field(default_factory=dict)
     attendance_courses: Sequence[CourseRow] = ()
     has_students: bool = False
+    has_courses: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,6 +188,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         colours=_colours(courses),
         attendance_courses=classes if session.supports(LessonChange) else (),
         has_students=any(row.teaches and row.students and not row.archived for row in courses),
+        has_courses=any(row.teaches and not (row.archived or row.is_class_page) for row in courses),
     )
 
 

@@ -136,8 +136,8 @@ class OutdatedKeyError(CannotDecryptError):
         super().__init__(
             _("You cannot open this because it was created before your passphrase was reset."),
             hint=_(
-                "Ask your instructor to restore your access. For a finished year, first open your grades of "
-                "that year. Newer items are not affected."
+                "Ask your instructor to restore your access. For a finished year, viewing its grades sends "
+                "that request. Newer items are not affected."
             ),
         )
 

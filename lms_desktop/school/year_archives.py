@@ -10,6 +10,7 @@ from typing import Annotated, Final
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
+from lms_desktop.school.queries import Row, query
 from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, require_row, rule
 from lms_desktop.school.schema import Command, Database, Number, length_range
 from lms_desktop.school.years import is_year_finished
@@ -64,6 +65,19 @@ def archive_year_name(db: Database, manifest: bytes) -> str | None:
     sql = f"SELECT name FROM school_years WHERE id = {archive_year_sql('?')}"
     row = db.execute(sql, (manifest,)).fetchone()
     return None if row is None else row[0]
+
+
+class ArchiveYearRow(Row):
+    """The name of a year that has an archive."""
+
+    name: str
+
+
+@query
+def get_archive_year(db: Database, manifest: bytes) -> list[ArchiveYearRow]:
+    """Return the year whose archive has a freed file, or no rows if the file is not freed."""
+    name = archive_year_name(db, manifest)
+    return [] if name is None else [ArchiveYearRow(name)]
 
 
 def is_freed(db: Database, manifest: bytes) -> bool:

@@ -68,6 +68,7 @@ class CourseYearRow(Row):
 
     course: int
     title: str
+    code: str
     year: int
 
 
@@ -102,7 +103,7 @@ class CourseSpaceRow(Row):
 def list_course_years(db: Database) -> list[CourseYearRow]:
     """Return every course, by title."""
     sql = """
-        SELECT c.course, r.title, coalesce((
+        SELECT c.course, r.title, coalesce(r.code, '') AS code, coalesce((
             SELECT y.id FROM school_course_years k JOIN school_years y ON y.id = k.year
             WHERE k.course = c.course ORDER BY y.first DESC LIMIT 1), 0) AS year
         FROM school_courses c JOIN school_revisions r ON r.revision = c.revision ORDER BY r.title, c.course"""

@@ -557,8 +557,13 @@ class InstructorDashboard(TeachingDashboard):
                 kind="primary",
                 on_click=lambda: self.navigate_to("courses", 0, _("Courses")),
             )
-            message = _("Create a course, then add materials and assignments and enrol students.")
-            to_grade = [Card(EmptyState("book", _("Get started with a course"), message, courses_button))]
+            if overview.has_courses:
+                title = _("Your courses have no students yet")
+                message = _("Open a course to prepare its materials and assignments, or to enrol students.")
+            else:
+                title = _("Get started with a course")
+                message = _("Create a course, then add materials and assignments and enrol students.")
+            to_grade = [Card(EmptyState("book", title, message, courses_button))]
         elif not to_grade:
             to_grade = [Banner(_("Nothing to grade"), "success")]
         notices = [self.build_restore_access_banner(rewrap) for rewrap in pending]

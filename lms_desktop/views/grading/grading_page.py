@@ -564,9 +564,9 @@ class GradingPage(Page):
             self._show_no_file(_("Loading ..."))
         try:
             submission, first, data = await self._cache.get(version)
-        except ClientError:
+        except ClientError as error:
             self._failed_version = version
-            self._show_no_file(_("Could not open the submission"))
+            self._show_no_file(_("Could not open the submission"), str(error))
             raise
         if not self.file.is_preloaded(data):  # Decoding can take seconds too.
             self._show_no_file(_("Loading ..."))
@@ -728,10 +728,10 @@ class GradingPage(Page):
             self.chooser.show_files(self._open_files.files)
             await self._show_file(default_file(self._open_files.files))
 
-    def _show_no_file(self, reason: str) -> None:
+    def _show_no_file(self, reason: str, detail: str = "") -> None:
         self._open_files = None
         self.chooser.show_files(())
-        self.file.close_file(reason)
+        self.file.close_file(reason, detail)
         self.form.show_note("")
 
     async def _show_file(self, file: FileEntry, data: bytes | None = None) -> None:

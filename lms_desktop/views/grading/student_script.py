@@ -43,8 +43,8 @@ class ScriptOpener:
             file.close_file(_("Loading ..."))  # Never show a script under another student's name.
         try:
             document = await self._cache.get(record)
-        except UserFacingError:
-            file.close_file(_("Could not open the script"))
+        except UserFacingError as error:
+            file.close_file(_("Could not open the script"), str(error))
             raise
         await self._view.show_script(document, f"{student.name} - {student.title}")
         upcoming = _scripts_to_prefetch(following)

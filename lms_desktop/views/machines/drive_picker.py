@@ -1,6 +1,7 @@
 """A field for choosing one of the drives that are plugged in."""
 
 import asyncio
+from collections.abc import Callable
 from pathlib import Path
 
 from PySide6.QtCore import QTimer
@@ -18,19 +19,28 @@ DRIVE_POLL_MS = 1000
 class DrivePicker(QWidget):
     """Lists the removable drives while it is enabled, and offers to choose any other folder.
 
+    An empty field selects the next drive that is plugged in. Unplugging the selected drive empties the field,
+    so that trying again never writes to an unrelated drive.
+
     Args:
         prefix: Begins the object names of its controls.
         title: The field's label. It and `other_text`, the button's, have mnemonics.
-        position: Which of the listed drives is selected by default.
+        is_taken: Whether another field has selected a drive, which is then not selected automatically.
     """
 
     def __init__(
-        self, dialog: Dialog, prefix: str, title: str, other_text: str, *, position: int = 0
+        self,
+        dialog: Dialog,
+        prefix: str,
+        title: str,
+        other_text: str,
+        *,
+        is_taken: Callable[[Path], bool] = lambda _drive: False,
     ) -> None:
         super().__init__(dialog)
         self._tasks = dialog.tasks
         self._prefix = prefix
-        self._position = position
+        self._is_taken = is_taken
         self._listed: list[Path] = []
         self._other_folders: list[Path] = []
         self._drive = DropDown(f"{prefix}.drive", title.replace("&", ""))
@@ -65,11 +75,16 @@ class DrivePicker(QWidget):
     async def _list_drives(self) -> None:
         drives = await asyncio.to_thread(list_removable_drives)
         folders = list(dict.fromkeys([*self._other_folders, *drives]))
-        if folders != self._listed:
-            self._show_folders(folders, self.folder)
+        if folders == self._listed:
+            return
+        selected = self.folder
+        if selected not in folders:
+            new_drives = (drive for drive in folders if drive not in self._listed)
+            selected = next((drive for drive in new_drives if not self._is_taken(drive)), None)
+        self._show_folders(folders, selected)
 
     def _show_folders(self, folders: list[Path], selected: Path | None) -> None:
         self._listed = folders
         self._drive.clear()
         self._drive.addItems([str(folder) for folder in folders])
-        self._drive.setCurrentIndex(folders.index(selected) if selected in folders else self._position)
+        self._drive.setCurrentIndex(folders.index(selected) if selected is not None else -1)

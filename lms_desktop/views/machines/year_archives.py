@@ -133,9 +133,10 @@ class ArchiveYearDialog(_DriveCopyDialog):
 
     def __init__(self, parent: QWidget, context: PageContext, year: SchoolYear) -> None:
         super().__init__(parent, context, year, "year_archive", _("Archive the files of {year}"))
+        create_picker = partial(DrivePicker, self, is_taken=self._is_selected)
         self._pickers = [
-            DrivePicker(self, "year_archive.first", _("F&irst copy"), _("&Other drive ...")),
-            DrivePicker(self, "year_archive.second", _("&Second copy"), _("Other &drive ..."), position=1),
+            create_picker("year_archive.first", _("F&irst copy"), _("&Other drive ...")),
+            create_picker("year_archive.second", _("&Second copy"), _("Other &drive ...")),
         ]
         text = _(
             "Submissions, scans, returned files and workspaces are copied to two drives, still encrypted. "
@@ -144,6 +145,9 @@ class ArchiveYearDialog(_DriveCopyDialog):
         )
         self._fields.setLayout(vbox(*self._pickers, gap=12))
         self.add(label(text, wrap=True), self._fields)
+
+    def _is_selected(self, drive: Path) -> bool:
+        return any(picker.folder == drive for picker in self._pickers)
 
     def _recreate(self, parent: QWidget) -> ArchiveYearDialog:
         return ArchiveYearDialog(parent, self._context, self._year)
@@ -157,7 +161,8 @@ class ArchiveYearDialog(_DriveCopyDialog):
             return _CopyResult(" ".join(copies.problems) or verified, tone)
         text = _(
             "About {size} is verified on both {first} and {second}. Once you free the space, later backups "
-            "omit these files. Label the drives “Year archive {year}”, and keep them in different places."
+            "omit these files, and nobody can open them until you attach the archive. Label the drives "
+            "“Year archive {year}”, and keep them in different places."
         ).format(size=format_size(copies.size), first=folders[0], second=folders[1], year=self._year.name)
 
         async def free() -> None:
@@ -187,7 +192,11 @@ class AttachYearDialog(_DriveCopyDialog):
 
     async def _load_courses(self) -> None:
         courses = await self._context.session.query(list_course_years)
-        self._course.replace_items((row.title, row.course) for row in courses if row.year == self._year.id)
+        self._course.replace_items(
+            (f"{row.title} ({row.code})" if row.code else row.title, row.course)
+            for row in courses
+            if row.year == self._year.id
+        )
 
     def _recreate(self, parent: QWidget) -> AttachYearDialog:
         return AttachYearDialog(parent, self._context, self._year)
@@ -207,6 +216,6 @@ class AttachYearDialog(_DriveCopyDialog):
             await api.attach_year_files(session, archive)
             self.messages.success(_("The files can be opened again."))
 
-        text = _("The files are copied, and you can remove the drive. Attach them to finish.")
-        tone = "warning" if archive.problems else "success"
+        text = _("The files are copied, but cannot be opened yet. Choose “Attach” to finish.")
+        tone = "warning" if archive.problems else "accent"
         return _CopyResult(" ".join([text, *archive.problems]), tone, _("&Attach"), attach)

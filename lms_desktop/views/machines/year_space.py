@@ -40,9 +40,9 @@ class YearSpacePanel(QWidget):
                     key=lambda row: row.stored_bytes,
                 ),
                 Column(
-                    _("In the year archive"),
+                    _("Only in the year archive"),
                     lambda row: format_size(row.freed_bytes) if row.freed_bytes else "",
-                    170,
+                    200,
                     right=True,
                     key=lambda row: row.freed_bytes,
                 ),

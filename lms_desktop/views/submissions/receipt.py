@@ -70,11 +70,12 @@ class ReceiptBox(QWidget):
         if version is None:
             return
         receipt = await api.load_receipt(self._context.session, version=version)
+        archive_year = await api.load_archive_year(self._context.session, version)
         if receipt.state != ItemState.DURABLE:
             self._poll_timer.start()  # Replication to other machines raises no local event.
         self.error_banner.set_message("")
-        if self.card is None or self.card.receipt != receipt:
-            self._show(ReceiptCard(self._context, self._tasks, receipt))
+        if self.card is None or self.card.receipt != receipt or self.card.archive_year != archive_year:
+            self._show(ReceiptCard(self._context, self._tasks, receipt, archive_year))
 
     def _on_load_error(self, error: Exception) -> bool:
         if isinstance(error, SignedOutError) or not isinstance(error, UserFacingError):
@@ -96,19 +97,30 @@ class ReceiptBox(QWidget):
 
 
 class ReceiptCard(Card):
-    """Shows the submission time, receipt code and sync status, with expandable details."""
+    """Shows the submission time, receipt code and sync status, with expandable details.
 
-    def __init__(self, context: PageContext, tasks: TaskScope, receipt: api.ReceiptDetails) -> None:
+    Attributes:
+        archive_year: The name of the year whose archive the files have moved to, or "".
+    """
+
+    def __init__(
+        self, context: PageContext, tasks: TaskScope, receipt: api.ReceiptDetails, archive_year: str
+    ) -> None:
         super().__init__(gap=12)
         self._context = context
         self.receipt = receipt
+        self.archive_year = archive_year
         version = receipt.version
         actions = FileActions(self, context, tasks)
         name = f"receipt-{receipt.short_code}.pdf"
         is_durable = receipt.state == ItemState.DURABLE
-        is_syncing = receipt.can_become_durable and not is_durable
+        is_syncing = receipt.can_become_durable and not is_durable and not archive_year
         tone = "accent" if is_syncing else "success"
-        if is_durable:
+        if archive_year:
+            state = _("Moved to the year archive {year}. To open it, ask an administrator.").format(
+                year=archive_year
+            )
+        elif is_durable:
             state = ngettext(
                 "Synced to {machines} computer", "Synced to {machines} computers", len(receipt.stored_on)
             ).format(machines=len(receipt.stored_on))
@@ -206,6 +218,7 @@ class ReceiptCard(Card):
     def _build_details(self) -> QGridLayout:
         receipt = self.receipt
         files = self.receipt.details.files
+        stored_on = _("Year archive") if self.archive_year else ", ".join(receipt.stored_on)
         grid = QGridLayout()
         grid.setContentsMargins(0, 0, 0, 0)
         grid.setHorizontalSpacing(14)
@@ -214,7 +227,7 @@ class ReceiptCard(Card):
         for line, (caption, text, role) in enumerate(
             (
                 (_("Date received"), format_exact_time(receipt.version.timestamp, self._context.zone), ""),
-                (_("Stored on"), ", ".join(receipt.stored_on), ""),
+                (_("Stored on"), stored_on, ""),
                 (_("Signed by"), receipt.signed_by, ""),
                 *(
                     (_("SHA-256"), self._digest_text(file), "digest")

@@ -242,12 +242,12 @@ class FileView(QWidget):
         self._preloaded = None
         return await task
 
-    def close_file(self, message: str = "") -> None:
-        """Unload the file, optionally showing a message in its place."""
+    def close_file(self, message: str = "", detail: str = "") -> None:
+        """Unload the file, optionally showing a message and its explanation in its place."""
         self._open_files = []
         self.reader.close_document()
         if message:
-            self.reader.show_placeholder(message)
+            self.reader.show_placeholder(message, detail)
         else:
             self._discard_preloaded()
         self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)

@@ -7,11 +7,17 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
+from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.years import SchoolYear
+from lms_desktop.views.machines import drive_picker
+from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
+from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.row_menu import RowMenu
 from tests.support.drives import show_as_removable
 from tests.support.terms import define_terms
-from tests.support.year_archives import folders_as_drives, two_drives
+from tests.support.year_archives import archive_year, attach_year, folders_as_drives, two_drives
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 
@@ -26,14 +32,19 @@ def choose_year_action(actor: Actor, year_id: int, name: str) -> None:
     entry.trigger()
 
 
+def finish_first_year(actor: Actor) -> SchoolYear:
+    admin = actor.page.session
+    actor.run(define_terms(admin))
+    (year,) = actor.run(load_years(admin))
+    actor.run(finish_year(admin, year.id))
+    return year
+
+
 def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
     open_app: Callable[..., Actor], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ines = open_app("A").sign_in("ines")
-    admin = ines.page.session
-    ines.run(define_terms(admin))
-    (year,) = ines.run(load_years(admin))
-    ines.run(finish_year(admin, year.id))
+    year = finish_first_year(ines)
     show_as_removable(monkeypatch)
     ines.press("nav.machines", settle=False)
 
@@ -65,7 +76,78 @@ def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
     ines.wait_until(lambda: courses.count() > 1)
     courses.setCurrentIndex(1)
     ines.press("year_attach.ok", settle=False)
-    ines.wait_for_text("Attach them to finish")
+    ines.wait_for_text("Choose “Attach”")
     ines.press("year_attach.ok", settle=False)
     ines.wait_until(lambda: freed_bytes() < whole_year)
     assert freed_bytes() > 0
+
+
+def test_each_copy_keeps_its_own_drive_while_drives_come_and_go(
+    open_app: Callable[..., Actor], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    drives: list[Path] = []
+    monkeypatch.setattr(drive_picker, "list_removable_drives", drives.copy)
+    monkeypatch.setattr(drive_picker, "DRIVE_POLL_MS", 20)
+    ines = open_app("A").sign_in("ines")
+    ArchiveYearDialog(ines.window, ines.page.context, SchoolYear(1, "2026", 1, 2)).open()
+    fields = [ines.find(f"year_archive.{name}.drive") for name in ("first", "second")]
+
+    def selected_among(*names: str) -> set[str]:
+        drives[:] = map(Path, names)
+        ines.wait_until(lambda: all(field.count() == len(names) for field in fields))
+        return {field.currentText() for field in fields}
+
+    assert selected_among("RED") == {"RED", ""}
+    assert selected_among("BLUE", "RED") == {"RED", "BLUE"}
+    assert selected_among("BLUE", "CAMERA", "RED") == {"RED", "BLUE"}
+    assert selected_among("CAMERA", "RED") == {"RED", ""}
+    assert selected_among("BLUE", "CAMERA", "RED") == {"RED", "BLUE"}
+
+
+def test_courses_with_one_title_can_be_told_apart_when_attaching(open_app: Callable[..., Actor]) -> None:
+    ines = open_app("A").sign_in("ines")
+    for code in ("9A", "9B"):
+        ines.run(create_course(ines.page.session, Course("Music", code, "")))
+    ines.settle()
+    AttachYearDialog(ines.window, ines.page.context, finish_first_year(ines)).open()
+    courses = ines.find("year_attach.course")
+    ines.wait_until(lambda: courses.count() > 1)
+    assert {courses.itemText(index) for index in range(courses.count())} >= {"Music (9A)", "Music (9B)"}
+
+
+def test_receipt_and_grading_page_say_where_archived_work_is(
+    open_app: Callable[..., Actor], tmp_path: Path
+) -> None:
+    ines = open_app("A").sign_in("ines")
+    year = finish_first_year(ines)
+    ines.run(archive_year(ines.page.session, year.id, tmp_path))
+    mia = open_app("B").sign_in("mia")
+    mia.press("nav.grades")
+    work = max(mia.page.table.rows.rows, key=lambda row: row.submitted or 0)
+    mia.page.table.select(work.assignment)
+    mia.wait_for_text("RECEIPT")
+    omar = open_app("C").sign_in("omar")
+    omar.window.shell.navigate(Route("grading", work.assignment))
+    omar.settle()
+    omar.page.list.select(mia.page.session.person.number)
+    omar.wait_for_text("Could not open the submission")
+
+    notice = f"year archive {year.name}"
+    pages = {"receipt": mia.visible_text(mia.page), "grading": omar.visible_text(omar.page)}
+    assert [name for name, text in pages.items() if notice not in text] == []
+    assert "Stored on" not in pages["receipt"]
+
+    ines.run(attach_year(ines.page.session, year.id, tmp_path))
+    mia.window.shell.navigate(Route("assignment", work.assignment))
+    mia.settle()
+    mia.wait_for_text("RECEIPT")
+    assert notice not in mia.visible_text()
+
+
+def test_dashboard_does_not_ask_for_a_course_that_only_lacks_students(open_app: Callable[..., Actor]) -> None:
+    finish_first_year(open_app("A").sign_in("ines"))
+    omar = open_app("B").sign_in("omar")
+    assert "Create a course" in omar.visible_text()
+    omar.run(create_course(omar.page.session, Course("Music", "", "")))
+    omar.settle()
+    assert "Your courses have no students yet" in omar.visible_text()
