@@ -42,7 +42,7 @@ async def _measure(schools: Mapping[int, tuple[Path, int]]) -> dict[str, float]:
     for _round, role, age in itertools.product(range(ROUNDS + 1), VISITS, schools):
         for task, elapsed_ms in (await _visit(*schools[age], role)).items():
             samples[f"{role}_{task}"][age].append(elapsed_ms)
-    metrics = {}
+    metrics: dict[str, float] = {}
     for name, by_age in samples.items():
         first = statistics.median(by_age[1][1:])
         fifth = statistics.median(by_age[5][1:])
