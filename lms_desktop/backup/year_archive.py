@@ -84,9 +84,15 @@ class ArchiveCopy:
         sync_directories(self.path)
 
     def list_parts(self) -> list[Path]:
-        """Return the paths of all parts."""
-        folders = [path for path in (self.path / "parts").iterdir() if path.is_dir()]
-        return sorted(path for folder in folders for path in folder.glob("?" * 64))
+        """Return the paths of all parts. The files in a damaged folder count as missing."""
+        parts: list[Path] = []
+        for folder in (self.path / "parts").iterdir():
+            try:
+                parts += folder.glob("?" * 64)
+            except OSError as error:
+                if self._affects_whole_copy(error):
+                    raise
+        return sorted(parts)
 
     def read_part(self, path: Path) -> tuple[ArchivedChunk, ...]:
         """Read a part from the drive itself. A damaged part has no chunks, so its files count as missing.
@@ -99,7 +105,7 @@ class ArchiveCopy:
                 drop_page_cache(file.fileno())
                 raw = file.read(MAX_CONTENT_BYTES)
         except OSError as error:
-            if isinstance(error, PermissionError) or not self.path.is_dir():
+            if self._affects_whole_copy(error):
                 raise
             return ()
         if part_hash(raw).hex() != path.name.lower():
@@ -111,6 +117,9 @@ class ArchiveCopy:
                 translatable("This year archive was made by a newer version of LMS Desktop"),
                 hint=translatable("Update LMS Desktop on this computer."),
             ) from error
+
+    def _affects_whole_copy(self, error: OSError) -> bool:
+        return isinstance(error, PermissionError) or not self.path.is_dir()
 
 
 class ArchiveInventory:

@@ -13,7 +13,7 @@ from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
+from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
@@ -106,7 +106,7 @@ class AppService:
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
-        self._sweeper = FreedFileSweeper(db, store, policy, self._undelivered, self._rescan_blobs)
+        self._sweeper = FreedFileSweeper(db, store, policy, self._exempt_from_sweep, self._rescan_blobs)
         self._handoff = HintedHandoff(
             host, swarm, outbox, self.proposals, replicator, self._publish_item, self._purge_cleaner.discard
         )
@@ -179,7 +179,10 @@ class AppService:
         """
         others = self._replicator.other_storage_nodes()
         required_copies = min(1 if self._ledger.is_storage_node(self._host.machine) else 2, len(others))
-        return sum(_is_unsynced(item, required_copies) for item in self._outbox.items.values())
+        return sum(
+            _is_unsynced(item, required_copies) and not self._replicator.is_in_year_archive(item)
+            for item in self._outbox.items.values()
+        )
 
     # --- Requests from apps ---
 
@@ -279,16 +282,19 @@ class AppService:
 
     async def _fetch_manifest(self, request: local.FetchManifest) -> bytes:
         year_name = archive_year_name(self._db, request.digest)
-        if year_name is None:
-            return await self._swarm.fetch_manifest(request.digest, self._online)
-        # Storage nodes still have a freed file if it was disputed before they could delete it.
-        missing = await asyncio.to_thread(self._missing, request.digest)
-        if missing and self._policy.is_storage_node():
+        if year_name is not None and not await self._is_still_stored(request.digest):
             raise FileInYearArchiveError(year_name)
-        try:
-            return await self._swarm.fetch_manifest(request.digest, self._online)
-        except BlobUnavailableError as error:
-            raise FileInYearArchiveError(year_name) from error
+        return await self._swarm.fetch_manifest(request.digest, self._online)
+
+    async def _is_still_stored(self, digest: bytes) -> bool:
+        """Return whether a freed file can be opened, as when it was disputed before it could be deleted.
+
+        Storage nodes decide if they can be reached, because other machines may have only a part of it.
+        """
+        storage_nodes = list(filter(self._ledger.is_storage_node, self._online()))
+        if self._policy.is_storage_node() or not storage_nodes:
+            return not await asyncio.to_thread(self._missing, digest)
+        return await self._swarm.request_manifest(digest, lambda: storage_nodes) is not None
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
         manifest = Manifest.decode(request.manifest)
@@ -341,6 +347,15 @@ class AppService:
     def _rescan_blobs(self) -> None:
         self.reconciler.rescan()
         self.reconciler.wake()
+
+    def _exempt_from_sweep(self) -> set[bytes] | None:
+        """Return the blobs to keep even if they are freed, or None if no freed file may be deleted yet."""
+        items = self._outbox.items.values()
+        if any(item.is_pending and item.envelope.kind == YearFilesAttach.KIND for item in items):
+            return None
+        # After a disaster recovery, the outbox sends delivered work again. Only a storage node can get the
+        # files back from the archive.
+        return self._undelivered() if self._policy.is_storage_node() else self._in_transit()
 
     def _in_transit(self) -> set[bytes] | None:
         undelivered = self._undelivered()

@@ -18,9 +18,8 @@ from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.protocol.local import YEAR_ARCHIVED
-from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.year_archives import has_freed_files, is_freed
-from lms_desktop.school.year_files import list_course_years, list_file_uses
+from lms_desktop.school.year_files import iter_needed_files
 
 BATCH_SIZE: Final = 128
 """Files per step. Small transactions let submissions through, and fit on a nearly full disk."""
@@ -53,7 +52,7 @@ class FreedFileSweeper:
     """The background task that deletes freed files. Create it on the event loop.
 
     Args:
-        undelivered: Returns the blobs of autosaves and undelivered commands, or None if not known yet.
+        undelivered: Returns the blobs that this machine may still have to send, or None if not known yet.
         rescan: Tells the reconciler that the required blobs have changed.
     """
 
@@ -142,12 +141,11 @@ class FreedFileSweeper:
         return freed
 
     async def _without_needed(self, files: set[bytes]) -> set[bytes]:
-        unneeded = files.difference(material_manifests(self._db))
-        for row in list_course_years(self._db):
+        unneeded = set(files)
+        for needed in iter_needed_files(self._db):
+            unneeded.difference_update(needed)
             if not unneeded:
                 break
-            uses = list_file_uses(self._db, row.course)
-            unneeded.difference_update(use.manifest for use in uses if not use.is_archivable)
             await asyncio.sleep(0)
         return unneeded
 

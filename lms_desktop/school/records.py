@@ -407,6 +407,13 @@ def _find_version(db: Database, course: int, item: int) -> tuple[str, RecordAddr
     return None if record_type is None else (record_type, RecordAddress(course, *address), position)
 
 
+def command_blobs(command: Command) -> list[bytes]:
+    """Return the manifest hashes of a command's own blob and of those that it links to."""
+    blob = command.attached_blob()
+    links = command.linked_blobs if isinstance(command, RecordSave) else ()
+    return [*links] if blob is None else [blob.manifest, *links]
+
+
 def linked_blob_manifests(db: Database) -> list[bytes]:
     """Return the manifest hashes of the blobs that any retained version of a record refers to."""
     rows = db.execute("SELECT manifest FROM school_linked_blobs")

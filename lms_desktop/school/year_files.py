@@ -4,6 +4,7 @@ Only this module decides what stays on the school's computers. No rule uses it, 
 differently. Each query covers one course, because a year can have hundreds of thousands of files.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
 from lms_desktop.school.audit.held_changes import IS_UNDECIDED_SQL
@@ -128,6 +129,13 @@ def list_file_uses(db: Database, course: int) -> list[FileUseRow]:
         is_archivable = is_over and bool(is_work) and (assignment, student) not in undecided
         uses.append(FileUseRow(manifest, size, is_archivable, year_id or 0))
     return uses
+
+
+def iter_needed_files(db: Database) -> Iterator[list[bytes]]:
+    """Yield the manifest hashes that nodes and backups keep even if they are freed, one course at a time."""
+    yield material_manifests(db)
+    for row in list_course_years(db):
+        yield [use.manifest for use in list_file_uses(db, row.course) if not use.is_archivable]
 
 
 @query

@@ -1,5 +1,7 @@
 """The format of a year archive, which later releases must still read."""
 
+import errno
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -35,3 +37,22 @@ def test_a_file_counts_only_with_all_of_its_own_chunks() -> None:
     first = ArchivedChunk(manifest, b"a")
     inventory.add([first])
     assert inventory.complete == {first.file}
+
+
+def test_an_unreadable_folder_hides_only_its_own_parts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    copy = ArchiveCopy(tmp_path, bytes(32), 1)
+    copy.prepare("")
+    for data in (b"a", b"b"):
+        write_part_file(copy.path, data)
+    damaged, intact = copy.list_parts()
+    glob = Path.glob
+
+    def fail(folder: Path, pattern: str) -> Iterator[Path]:
+        if folder == damaged.parent:
+            raise OSError(errno.EIO, "bad sector")
+        return glob(folder, pattern)
+
+    monkeypatch.setattr(Path, "glob", fail)
+    assert copy.list_parts() == [intact]

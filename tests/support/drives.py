@@ -1,6 +1,9 @@
 """A folder on another file system, which stands in for a USB stick."""
 
+import contextlib
 import os
+import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,6 +13,9 @@ import psutil
 import pytest
 
 SHARED_MEMORY = Path("/dev/shm")
+needs_fat = pytest.mark.skipif(
+    not shutil.which("fusefat") or not shutil.which("mkfs.vfat"), reason="needs FAT tools"
+)
 
 
 @pytest.fixture
@@ -27,3 +33,15 @@ def show_as_removable(monkeypatch: pytest.MonkeyPatch, *folders: Path) -> None:
     """Make these folders the only mounted drives that this process sees."""
     partitions = [SimpleNamespace(mountpoint=str(folder), opts="rw,removable") for folder in folders]
     monkeypatch.setattr(psutil, "disk_partitions", lambda **_options: partitions)
+
+
+@contextlib.contextmanager
+def mounted_fat(image: Path, mount_point: Path, mode: str) -> Iterator[None]:
+    """Mount a FAT32 image, which is formatted if it is new. `mode` is "rw+" or "ro"."""
+    if not image.exists():
+        subprocess.run(["mkfs.vfat", "-F", "32", "-C", image, "300000"], check=True)
+    subprocess.run(["fusefat", "-o", mode, image, mount_point], check=True, stderr=subprocess.DEVNULL)
+    try:
+        yield
+    finally:
+        subprocess.run(["fusermount", "-u", mount_point], check=True)

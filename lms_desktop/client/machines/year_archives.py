@@ -10,6 +10,7 @@ import errno
 import shutil
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Final, ParamSpec, TypeVar
 
@@ -24,14 +25,16 @@ from lms_desktop.backup.year_archive import (
     ArchiveInventory,
 )
 from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
-from lms_desktop.client.files.blobs import get_chunk, get_manifest
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, NodeRequestError
+from lms_desktop.client.files.blobs import fetch_blob, get_chunk, get_manifest
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines.machines import load_free_space
+from lms_desktop.client.machines.orphans import list_lost_files
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.protocol.local import ListMachines, PutChunk, PutManifest
+from lms_desktop.protocol.local import ListMachines, ListOutbox, PutChunk, PutManifest
 from lms_desktop.school.year_archives import (
     MAX_FILES_PER_COMMAND,
     YearFilesAttach,
@@ -44,6 +47,7 @@ from lms_desktop.system import drives
 from lms_desktop.trust.manifest import chunk_hash, manifest_hash
 
 REQUIRED_COPIES: Final = 2
+CONCURRENT_CHECKS: Final = 8
 STORE_TIMEOUT_S: Final = 120.0
 
 StepProgress = Callable[[str, int, int], None]
@@ -168,10 +172,11 @@ async def write_year_archive(
     for writer in writers:
         await writer.require_space(files.archivable)
     unavailable = set()
+    seen_chunks: set[bytes] = set()
     for done, file in enumerate(files.archivable):
         if lacking := [writer for writer in writers if file not in writer.verified]:
             on_progress(_("Copying the files"), done, len(files.archivable))
-            if not await _copy_file(session, file, lacking):
+            if not await _copy_file(session, file, lacking, seen_chunks):
                 unavailable.add(file)
     copied = frozenset(files.archivable.keys() - unavailable)
     for writer in writers:
@@ -242,13 +247,22 @@ class _CopyWriter:
         self._has_written = True
 
 
-async def _copy_file(session: Session, file: bytes, writers: Sequence[_CopyWriter]) -> bool:
-    """Give a file's chunks to the writers. Return False if it is unavailable or malformed."""
+async def _copy_file(
+    session: Session, file: bytes, writers: Sequence[_CopyWriter], seen_chunks: set[bytes]
+) -> bool:
+    """Give a file's chunks to the writers. Return False if it is unavailable or malformed.
+
+    Encrypted chunks never repeat. A modified app could fill the drives by naming one many times, so their
+    hashes are collected in `seen_chunks`.
+    """
     try:
         manifest = await get_manifest(session.link, file)
         if not manifest.hashes or manifest_hash(manifest.encode()) != file:  # from a modified app
             return False
         for digest in manifest.hashes:
+            if digest in seen_chunks:
+                return False
+            seen_chunks.add(digest)
             chunk = ArchivedChunk(manifest, await get_chunk(session.link, digest))
             for writer in writers:
                 await writer.add(chunk)
@@ -310,8 +324,8 @@ async def load_year_archive(
 ) -> LoadedArchive:
     """Copy the files of a year, or of one of its courses, from a drive to the local node.
 
-    Only files that the ledger refers to are copied, so erased ones are skipped. They need not be freed: a
-    disaster recovery can lose the command that freed them.
+    Only files that are still referred to are copied, so erased ones are skipped. They need not be freed, or
+    even in the ledger: a disaster recovery can lose the commands that added and freed them.
 
     Raises:
         InvalidInputError: A storage node lacks space, or this is not an administrator on a storage node.
@@ -334,7 +348,9 @@ async def load_year_archive(
             _("Every storage computer needs about {size} of free space.").format(size=format_size(needed)),
             hint=_("Attach one course at a time, or archive another year first."),
         )
-    wanted = files.freed.keys() | files.stored.keys()
+    wanted = files.freed.keys() | files.stored.keys() | await list_lost_files(session)
+    outbox = await session.link.call(ListOutbox(None))
+    wanted.update(item.manifest for item in outbox if item.manifest is not None and item.code is None)
     loaded = set()
     parts = await _on_drive(copy, copy.list_parts)
     for done, path in enumerate(parts):
@@ -346,9 +362,24 @@ async def load_year_archive(
 
 
 async def attach_year_files(session: Session, archive: LoadedArchive) -> None:
-    """Tell every storage node to store the loaded files again. Raises like `free_year_files`."""
-    files = archive.files.intersection((await list_year_files(session, archive.year)).freed)
-    await _send_files(session, YearFilesAttach, archive.year, files)
+    """Tell every storage node to store the loaded files again.
+
+    The local node must still have them. It deletes them if it restarts, or if more files are freed.
+
+    Raises:
+        ClientError: They must be loaded again. See also `free_year_files`.
+    """
+    files = list(archive.files.intersection((await list_year_files(session, archive.year)).freed))
+    for start in range(0, len(files), MAX_FILES_PER_COMMAND):
+        batch = files[start : start + MAX_FILES_PER_COMMAND]
+        try:
+            await run_concurrently(batch, partial(fetch_blob, session.link), limit=CONCURRENT_CHECKS)
+        except NodeRequestError as error:
+            raise ClientError(
+                _("Some of the copied files have since been removed from this computer."),
+                hint=_("Plug in the drive, and attach the year archive again from the start."),
+            ) from error
+        await _send_files(session, YearFilesAttach, archive.year, batch)
 
 
 async def _store_chunk(session: Session, chunk: ArchivedChunk) -> bool:

@@ -16,10 +16,11 @@ from lms_desktop.client.encryption import (
     QuestionContent,
 )
 from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.machines.orphans import list_orphans
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import CountOrphans, ListOrphans
-from lms_desktop.protocol.peers import Orphan, OrphanDetails
+from lms_desktop.protocol.local import CountOrphans
+from lms_desktop.protocol.peers import OrphanDetails
 from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
 from lms_desktop.school.audit.audit import AuditRow
 from lms_desktop.school.cohorts.cohorts import CohortSave
@@ -134,9 +135,7 @@ async def load_lost_changes(session: Session) -> LostChanges:
         SignedOutError: The session has no keys.
     """
     await session.decryptor.require_current_app()
-    orphans: list[Orphan] = []
-    while page := await session.link.call(ListOrphans(len(orphans))):
-        orphans += page
+    orphans = await list_orphans(session)
     lost = LostChanges(
         [],
         {},

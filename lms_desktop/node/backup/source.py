@@ -8,6 +8,7 @@ content-addressed.
 import json
 import sqlite3
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +28,7 @@ from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.school.year_archives import is_freed
+from lms_desktop.school.year_files import iter_needed_files
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
@@ -111,7 +113,7 @@ class LedgerSource:
         db.execute("COMMIT")
         self._values.read(data, genesis.cluster_id, db)
         files += sorted(self._values.blobs.difference(files))
-        files = [name for name in files if not is_freed(db, name) or self._manifest(name) is not None]
+        files = self._without_freed(files)
         self._stored = [name for name in files if self._manifest(name) is not None]
         self.missing = len(files) - len(self._stored) + self._values.unreadable
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())
@@ -131,6 +133,18 @@ class LedgerSource:
             counts=BackupCounts(people, courses, assignments, submissions, len(files), size, 0),
             program=__version__,
         )
+
+    def _without_freed(self, files: list[bytes]) -> list[bytes]:
+        """Omit the files in year archives, except those that the node keeps.
+
+        The node may be deleting or attaching the others, so their presence on the disk means nothing.
+        """
+        omitted = {name for name in files if is_freed(self._db, name)}
+        present = {name for name in omitted if self._manifest(name) is not None}
+        if present:
+            for needed in chain([self._values.blobs], iter_needed_files(self._db)):
+                omitted -= present.intersection(needed)
+        return [name for name in files if name not in omitted]
 
     def close(self) -> None:
         self._values.close()

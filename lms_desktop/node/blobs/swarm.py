@@ -184,12 +184,16 @@ class Swarm:
             if stored is not None:
                 return stored
             has_sources = any(map(self.selector.is_available, sources()))
-            raw = await self.selector.fetch_from_any(sources, partial(self._download_manifest, digest))
+            raw = await self.request_manifest(digest, sources)
             if raw is not None:
                 return raw
             if has_sources or time.monotonic() > deadline:
                 raise _unavailable_error()
             await asyncio.sleep(RETRY_DELAY_S)
+
+    async def request_manifest(self, digest: bytes, sources: PeerSupplier) -> bytes | None:
+        """Download a manifest even if it is stored here. Return None if none of `sources` supplies it."""
+        return await self.selector.fetch_from_any(sources, partial(self._download_manifest, digest))
 
     async def _download_manifest(self, digest: bytes, machine: int) -> bytes | None:
         """Download and store a manifest from one peer. Return None if the peer does not supply it."""

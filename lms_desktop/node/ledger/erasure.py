@@ -28,7 +28,7 @@ from lms_desktop.school.audit.rejections import is_recorded_rejection
 from lms_desktop.school.home_access.devices import DeviceGrant
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import PileDelete
-from lms_desktop.school.records import RecordSave
+from lms_desktop.school.records import command_blobs
 from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
 from lms_desktop.school.schema import Trait, without_content
 from lms_desktop.trust.envelope import (
@@ -224,14 +224,12 @@ def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
 
 
 def referenced_blobs(envelope: Envelope) -> list[bytes]:
-    """Return the manifest hashes of a command's own blob and of those that it links to."""
+    """Return the `command_blobs` of a signed command, or none if it cannot be decoded."""
     try:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     except (KeyError, InvalidDataError):
         return []
-    blob = command.attached_blob()
-    links = command.linked_blobs if isinstance(command, RecordSave) else ()
-    return [*links] if blob is None else [blob.manifest, *links]
+    return command_blobs(command)
 
 
 class PurgeLookahead:

@@ -46,6 +46,7 @@ from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions.receipt_verification import parse_submission
+from lms_desktop.school.year_archives import is_freed
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope, envelope_hash
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.receipts import (
@@ -193,6 +194,10 @@ class BlobReplicator:
     def keeps_rejected(self, envelope: Envelope) -> bool:
         """Return whether the ledger keeps this command and its blob for staff, even if it is rejected."""
         return self._ledger.keeps_rejected(envelope, self._host.cluster_time_ms())
+
+    def is_in_year_archive(self, item: Item) -> bool:
+        """Return whether an item is committed and its blob is freed, so that it needs no more replicas."""
+        return not item.is_pending and item.manifest is not None and is_freed(self._ledger.db, item.manifest)
 
     def other_storage_nodes(self) -> list[int]:
         """Return the machine numbers of all storage nodes except this one."""
@@ -450,7 +455,7 @@ class _ReplicationJob:
         uploads: dict[int, asyncio.Task[None]] = {}
         rounds = 0  # unsuccessful rounds, for backoff
         try:
-            while True:
+            while not self._replicator.is_in_year_archive(self._item):
                 self.wakeup.clear()
                 pause: float | None = RETRY_DELAYS_S[min(rounds, len(RETRY_DELAYS_S) - 1)]
                 try:
@@ -471,6 +476,8 @@ class _ReplicationJob:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(pause):
                         await self.wakeup.wait()
+            self._replicator._outbox.finish(self._item)
+            self._replicator._on_change(self._item)
         except Exception:
             _log.exception("blob replication failed")
         finally:

@@ -4,9 +4,6 @@ import asyncio
 import contextlib
 import errno
 import os
-import shutil
-import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -22,6 +19,7 @@ from lms_desktop.system import filesystem
 from tests.e2e.lab import Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, restore_latest
+from tests.support.drives import mounted_fat, needs_fat
 from tests.support.drives import stick as stick
 from tests.support.polling import eventually
 
@@ -132,24 +130,14 @@ def test_nightly_backup_recognises_its_drive(classroom: Classroom, stick: Path, 
     assert len(folders.list_backups(stick)) == 2
 
 
-@contextlib.contextmanager
-def mounted_fat(image: Path, mount_point: Path, mode: str) -> Iterator[None]:
-    subprocess.run(["fusefat", "-o", mode, image, mount_point], check=True, stderr=subprocess.DEVNULL)
-    try:
-        yield
-    finally:
-        subprocess.run(["fusermount", "-u", mount_point], check=True)
-
-
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("fusefat") or not shutil.which("mkfs.vfat"), reason="needs FAT tools")
+@needs_fat
 def test_fat_stick_takes_a_backup_and_restores_when_write_protected(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     image = tmp_path / "stick.img"
     drive = tmp_path / "STICK"
     drive.mkdir()
-    subprocess.run(["mkfs.vfat", "-F", "32", "-C", image, "300000"], check=True)
     submit_work(classroom, tmp_path)
     with mounted_fat(image, drive, "rw+"):
         saved = to_stick(classroom.instructor, drive)

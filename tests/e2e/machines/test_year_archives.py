@@ -7,7 +7,6 @@ import io
 import os
 import shutil
 import zipfile
-from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import patch
 
@@ -17,27 +16,23 @@ from lms_desktop.backup import destination
 from lms_desktop.cli import year as year_cli
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
 from lms_desktop.client.machines.year_space import load_year_space
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
-from lms_desktop.protocol.local import ItemState, ListMachines
+from lms_desktop.protocol.local import ListMachines
 from lms_desktop.school.courses.courses import CourseArchive
-from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.school.year_archives import YearFilesAttach, file_fingerprint
-from tests.e2e.lab import Classroom, has_blob, read_single_file, submit_file
+from tests.e2e.lab import Classroom, has_blob, submit_file
+from tests.e2e.machines.finished_year import WORK, list_parts, read_work, teach_and_finish, wait_until_freed
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, restore_latest
 from tests.support.drives import stick as stick
 from tests.support.polling import eventually, until
-from tests.support.returned_scripts import release_grade
-from tests.support.terms import define_terms
 from tests.support.year_archives import (
     archive_year,
     attach_year,
@@ -46,43 +41,6 @@ from tests.support.year_archives import (
     two_drives,
     write_copies,
 )
-
-WORK = bytes(range(256)) * 10_000  # Two of these fill more than one part.
-
-
-@dataclass
-class FinishedYear:
-    id: int
-    name: str
-    versions: list[SubmissionRow]
-
-
-async def teach_and_finish(room: Classroom, folder: Path) -> FinishedYear:
-    await define_terms(room.admin)
-    path = folder / "work.sb3"
-    path.write_bytes(WORK)
-    state = ItemState.DURABLE if len(room.school.nodes) > 1 else ItemState.ACCEPTED
-    for student in room.students:
-        await submit_file(student, room.assignment, path, until=state)
-    (year,) = await load_years(room.admin)
-    with pytest.raises(InvalidInputError, match="not finished"):
-        await write_copies(room.admin, year.id, folder)
-    versions = await eventually(lambda: room.instructor.query(list_assignment_submissions, room.assignment))
-    await release_grade(room.instructor, room.assignment, room.students[0].person.number, 1500)
-    await finish_year(room.admin, year.id)
-    return FinishedYear(year.id, year.name, sorted(versions, key=lambda row: row.student))
-
-
-def list_parts(folder: Path) -> list[Path]:
-    return sorted(folder.glob("*/lms-year-archive-*/parts/*/*"))
-
-
-def wait_until_freed(node: DemoNode) -> None:
-    until(lambda: not any(path.is_file() for path in (node.data / "blobs" / "chunks").rglob("*")))
-
-
-async def read_work(room: Classroom, version: SubmissionRow) -> bytes:
-    return await read_single_file(await open_submission(room.instructor, version=version))
 
 
 def test_every_computer_frees_and_regains_the_files_even_one_that_was_off(

@@ -1,0 +1,252 @@
+"""Year archives with restarts, new computers, disaster recovery, real FAT drives and modified apps."""
+
+import asyncio
+import shutil
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.client.courses.drafts import validate_files
+from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.errors import ClientError, InvalidFileError
+from lms_desktop.client.files.blobs import fetch_blob, get_manifest
+from lms_desktop.client.grading.returned_files import return_files
+from lms_desktop.client.machines import disaster_recovery, machines, setup
+from lms_desktop.client.machines.year_archives import (
+    attach_year_files,
+    free_year_files,
+    load_year_archive,
+    write_year_archive,
+)
+from lms_desktop.client.machines.year_space import load_year_space
+from lms_desktop.client.records import save_record, upload_blob
+from lms_desktop.client.recovery.restorer import restore_changes
+from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.protocol.local import ListOutbox, PutManifest
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
+from lms_desktop.trust.manifest import Manifest, manifest_hash
+from tests.e2e.lab import Classroom, has_blob, submit_file
+from tests.e2e.machines.finished_year import WORK, read_work, teach_and_finish, wait_until_freed
+from tests.support.backups import back_up
+from tests.support.drives import mounted_fat, needs_fat
+from tests.support.orphans import grading_row, session_at, wait_for_lost_changes
+from tests.support.polling import eventually, until
+from tests.support.terms import define_terms
+from tests.support.timeouts import WAIT_S
+from tests.support.year_archives import archive_year, attach_year, ignore_progress, two_drives, write_copies
+
+
+async def start_year(room: Classroom) -> int:
+    await define_terms(room.admin)
+    (year,) = await load_years(room.admin)
+    return year.id
+
+
+def write_work(folder: Path) -> Path:
+    path = folder / "work.sb3"
+    path.write_bytes(WORK)
+    return path
+
+
+async def wait_until_caught_up(node: DemoNode, session: Session) -> None:
+    applied = (await session.status()).applied
+
+    async def is_caught_up() -> bool:
+        status = await node.status()
+        return status.quorum and status.applied >= applied
+
+    await eventually(is_caught_up)
+
+
+async def join(room: Classroom, node: DemoNode, *, as_guest: bool = False) -> None:
+    await node.restart()
+    destination = room.school.folder / "join.json"
+    file = await machines.create_provisioning_file(room.admin, destination=destination, guests=as_guest)
+    await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
+    await wait_until_caught_up(node, room.admin)
+
+
+def test_files_that_were_deleted_again_by_a_restart_are_not_attached(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        admin = classroom.admin
+        (node,) = classroom.school.nodes
+        year = await teach_and_finish(classroom, tmp_path)
+        await archive_year(admin, year.id, tmp_path)
+        wait_until_freed(node)
+        loaded = await load_year_archive(admin, year.id, two_drives(tmp_path)[0], ignore_progress)
+        node.stop()
+        await node.restart()
+        wait_until_freed(node)
+        with pytest.raises(ClientError, match="removed from this computer"):
+            await attach_year_files(admin, loaded)
+        assert (await load_year_space(admin))[0].stored_bytes == 0
+        await attach_year(admin, year.id, tmp_path)
+        assert await read_work(classroom, year.versions[0]) == WORK
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_a_backup_ignores_the_remains_of_freed_files(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        admin = classroom.admin
+        year = await teach_and_finish(classroom, tmp_path)
+        manifest = await get_manifest(admin.link, year.versions[0].manifest)
+        await archive_year(admin, year.id, tmp_path)
+        wait_until_freed(classroom.school.nodes[0])
+        await admin.link.call(PutManifest(manifest.encode()))  # as when attaching is interrupted
+        contents = (await back_up(admin, two_drives(tmp_path)[0])).contents
+        assert (contents.files, contents.missing) == (0, 0)
+
+    asyncio.run(scenario())
+
+
+def test_a_student_cannot_fill_the_drives_by_repeating_a_chunk(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        student = classroom.students[0]
+        year_id = await start_year(classroom)
+        blob = await upload_blob(student, bytes(10_000))
+        honest = await get_manifest(student.link, blob.manifest)
+        size = honest.total_size
+        repeated = Manifest(100 * size, size, 100 * honest.hashes).encode()
+        await student.link.call(PutManifest(repeated))
+        await save_record(
+            student,
+            WorkspaceCheckpoint((1, 1), 0, 1, 1, blob),
+            course=classroom.course,
+            assignment=classroom.assignment,
+            student=student.person.number,
+            linked_blobs={manifest_hash(repeated): 1},
+        )
+        await finish_year(classroom.admin, year_id)
+        assert (await write_copies(classroom.admin, year_id, tmp_path)).files == {blob.manifest}
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_an_outbox_does_not_try_to_send_freed_files_to_new_storage_nodes(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    (first,) = classroom.school.nodes
+    second, third = create_demo_nodes(tmp_path / "new", ("M", "N"))
+
+    async def is_synced() -> bool:
+        items = await first.link.call(ListOutbox(None))
+        return all(item.finished for item in items) and not (await first.status()).unsynced
+
+    async def scenario() -> None:
+        year = await teach_and_finish(classroom, tmp_path)
+        await archive_year(classroom.admin, year.id, tmp_path)
+        wait_until_freed(first)
+        await join(classroom, second)
+        await join(classroom, third)
+        await wait_for_voters((first, second, third))
+        await eventually(is_synced)
+
+    with closing(second), closing(third):
+        asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_a_computer_that_cannot_attach_keeps_the_work_that_it_may_resend(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario(node: DemoNode) -> None:
+        year_id = await start_year(classroom)
+        await join(classroom, node, as_guest=True)
+        student = await session_at(classroom.school, node, classroom.students[0].person.username)
+        own = (await submit_file(student, classroom.assignment, write_work(tmp_path))).manifest
+        cached = (
+            await submit_file(classroom.students[1], classroom.assignment, write_work(tmp_path))
+        ).manifest
+        assert own is not None
+        assert cached is not None
+        await fetch_blob(node.link, cached)
+
+        async def is_delivered() -> bool:
+            return all(item.finished for item in await node.link.call(ListOutbox(None)))
+
+        await eventually(is_delivered)
+        await finish_year(classroom.admin, year_id)
+        await archive_year(classroom.admin, year_id, tmp_path)
+        until(lambda: not has_blob(node, cached))
+        wait_until_freed(classroom.school.nodes[0])
+        with pytest.raises(ClientError, match="year archive"):
+            await get_manifest(node.link, own)
+        node.stop()
+        assert has_blob(node, own)
+
+    with closing(create_demo_nodes(tmp_path / "new", ("G",))[0]) as node:
+        asyncio.run(scenario(node))
+
+
+@pytest.mark.slow
+def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        school = lab.school
+        a, b, c = school.nodes
+        year_id = await start_year(lab)
+        await wait_until_caught_up(b, lab.admin)
+        b.stop()
+        work = write_work(tmp_path)
+        await submit_file(lab.students[0], lab.assignment, work)
+        await wait_until_caught_up(a, lab.students[0])
+        row = await grading_row(lab.instructor, lab.assignment)
+        await return_files(
+            lab.instructor, assignment=lab.assignment, row=row, files=await validate_files([work])
+        )
+        await finish_year(lab.admin, year_id)
+        copies = await archive_year(lab.admin, year_id, tmp_path)
+        await wait_until_caught_up(c, lab.admin)
+        for node in (a, c):
+            node.stop()
+            # In a larger school, the work would be durable without B, and its authors' copies freed.
+            shutil.rmtree(node.data / "blobs")
+
+        await b.restart()
+        admin = await session_at(school, b, lab.admin.person.username)
+        plan = await disaster_recovery.plan_recovery(admin)
+        await disaster_recovery.recover_school(admin, plan=plan, typed_name=admin.school)
+        await asyncio.gather(a.restart(), c.restart())
+        lost = await wait_for_lost_changes(lab.instructor, 2)
+        await wait_for_lost_changes(await session_at(school, c), 2)
+        admin = await session_at(school, c, lab.admin.person.username)
+        assert (await attach_year(admin, year_id, tmp_path)).files == copies.files
+        (version,) = await eventually(
+            lambda: lab.instructor.query(list_assignment_submissions, lab.assignment)
+        )
+        assert await read_work(lab, version) == WORK
+        assert await restore_changes(lab.instructor, lost) == {}
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+@needs_fat
+def test_fat_drives_take_an_archive_and_attach_when_write_protected(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        admin = classroom.admin
+        red, blue = two_drives(tmp_path)
+        year = await teach_and_finish(classroom, tmp_path)
+        with mounted_fat(tmp_path / "red.img", red, "rw+"), mounted_fat(tmp_path / "blue.img", blue, "rw+"):
+            await free_year_files(
+                admin, await write_year_archive(admin, year.id, (red, blue), ignore_progress)
+            )
+            assert not (await write_year_archive(admin, year.id, (red, blue), ignore_progress)).problems
+        wait_until_freed(classroom.school.nodes[0])
+        with mounted_fat(tmp_path / "red.img", red, "ro"), mounted_fat(tmp_path / "blue.img", blue, "ro"):
+            with pytest.raises(InvalidFileError, match="read-only"):
+                await write_year_archive(admin, year.id, (red, blue), ignore_progress)
+            assert not (await attach_year(admin, year.id, tmp_path)).lacking
+        assert await read_work(classroom, year.versions[0]) == WORK
+
+    asyncio.run(scenario())
