@@ -259,6 +259,11 @@ def register_tables(statements: str) -> None:
     _TABLES.extend(filter(str.strip, statements.split(";")))
 
 
+def registered_table_statements() -> tuple[str, ...]:
+    """Return the SQL statements that `create_tables` runs, in order."""
+    return tuple(_TABLES)
+
+
 def create_tables(db: Database) -> None:
     """Create any missing tables and indexes inside the caller's transaction."""
     for statement in _TABLES:

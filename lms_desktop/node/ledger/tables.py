@@ -1,6 +1,8 @@
 """Creates and drops the tables derived from the log. The log's own tables are not touched."""
 
 import sqlite3
+from contextlib import closing
+from functools import lru_cache
 from typing import Final
 
 from lms_desktop.node.ledger.client_sessions import SCHEMA as CLIENT_SESSIONS_SCHEMA
@@ -38,12 +40,21 @@ def are_current(db: sqlite3.Connection) -> bool:
     actual = read_schema(db)
     if not actual:
         return False
-    scratch = sqlite3.connect(":memory:")
-    try:
-        create(scratch)
-        return read_schema(scratch) == actual
-    finally:
-        scratch.close()
+    return actual == current_schema()
+
+
+def current_schema() -> list[tuple[str, str | None]]:
+    """Return what `read_schema` finds in a database that this version has created."""
+    return list(_schema_of((*_SCHEMA, *rules.registered_table_statements())))
+
+
+@lru_cache(maxsize=1)
+def _schema_of(statements: tuple[str, ...]) -> tuple[tuple[str, str | None], ...]:
+    """The result is cached because a starting node checks its schema several times."""
+    with closing(sqlite3.connect(":memory:")) as scratch:
+        for statement in statements:
+            scratch.execute(statement)
+        return tuple(read_schema(scratch))
 
 
 def table_names(db: sqlite3.Connection) -> list[str]:
