@@ -23,7 +23,7 @@ from lms_desktop.gateway.server import run_gateway
 from lms_desktop.protocol.gateway import API_PATH, Refusal
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.home_access.settings import AccessSettings, DeviceKind
-from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.system.subprocesses import start_subprocess, subprocess_command
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom
 from tests.support.devices import grant_device
@@ -77,7 +77,7 @@ class GatewayProcess:
     def start(self) -> None:
         """Start it and wait until it listens."""
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(
+            self.process = start_subprocess(
                 self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log
             )
         assert self.process.stdout is not None

@@ -36,6 +36,7 @@ from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
+from lms_desktop.system.subprocesses import start_subprocess
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import FirstAdministrator, Genesis
 from lms_desktop.trust.keyring import PersonKeys, derive_join_keys
@@ -80,11 +81,10 @@ class NodeProcess:
         if self._process is not None:  # Remove only our own stale file, not another node's.
             filesystem.remove(self.data / "link.json", missing_ok=True)
         command = command or self._command or (sys.executable, "-m", "lms_desktop", "node")
-        self._process = subprocess.Popen(
+        self._process = start_subprocess(
             [*command, *self.arguments, *extra_args],
             stdin=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            cwd=Path(__file__).resolve().parents[2],
         )
         return self
 

@@ -1,6 +1,6 @@
 """A fork server that speeds up `lms-desktop` subprocesses in tests on Linux.
 
-The suite starts over 500 subprocesses, which spend most of their time on imports. One server per subcommand
+The suite starts over 500 subprocesses, which spend most of their time on imports. A server for the subcommand
 preloads them and forks on request. The result is reparented to the test process and behaves like any other
 subprocess, except that siblings share a hash seed and keep their priority, so that other test workers cannot
 starve them. `tests/conftest.py` selects the tests that use it.
@@ -12,6 +12,7 @@ import gc
 import importlib
 import json
 import os
+import runpy
 import socket
 import subprocess
 import sys
@@ -22,13 +23,13 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.cli.main import main
 from lms_desktop.system import limited_process
-from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import subprocess_environment
 
 _PREVIEW_MODULES = ("server", "decoders", "image_render", "annotation_painter")
 PRELOADED_MODULES = {
     "node": ("lms_desktop.cli.node",),
+    "gateway": ("lms_desktop.cli.gateway",),
     "pdfcheck": ("lms_desktop.documents.pdf_check", "pypdf"),
     "readcourse": ("lms_desktop.import_export.courses.reader",),
     "convert": ("lms_desktop.documents.office.converter", "pypdfium2"),
@@ -39,7 +40,7 @@ PRELOADED_MODULES = {
     "tutor extract": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
 }
 """Modules that each subcommand's server imports in advance."""
-_PROGRAM = subprocess_command("")[:-1]
+_NODE_SERVERS = 3
 _MAX_MESSAGE_BYTES = 1 << 18
 _SET_CHILD_SUBREAPER = 36  # prctl(2)
 _lock = threading.Lock()
@@ -49,16 +50,15 @@ class ForkedPopen(subprocess.Popen[bytes]):
     """A `Popen` that uses the fork server for the subcommands in `PRELOADED_MODULES`."""
 
     def _execute_child(self, command: Sequence[str], *options: Any) -> None:
-        arguments = command[len(_PROGRAM) :]
-        subcommand = " ".join(arguments[:2] if "tutor" in arguments[:1] else arguments[:1])
-        if list(command[: len(_PROGRAM)]) != _PROGRAM or subcommand not in PRELOADED_MODULES:
+        subcommand = _subcommand_of(command)
+        if subcommand not in PRELOADED_MODULES:
             super()._execute_child(command, *options)  # type: ignore[misc]
             return
         environment, pipe_fds = options[5], options[9:15]
         stdin, _, _, stdout, _, stderr = pipe_fds
-        request = json.dumps([arguments, environment, str(Path.cwd())]).encode()
+        request = json.dumps([command[2:], environment, str(Path.cwd())]).encode()
         with _lock, _as_subreaper():
-            server = _server(subcommand)
+            server = _server(subcommand, _server_number(command))
             try:
                 socket.send_fds(server, [request], (stdin, stdout, stderr))
                 self.pid = int(server.recv(_MAX_MESSAGE_BYTES))
@@ -67,6 +67,26 @@ class ForkedPopen(subprocess.Popen[bytes]):
                 raise
         self._child_created = True
         self._close_pipe_fds(*pipe_fds)  # type: ignore[attr-defined]
+
+
+def _subcommand_of(command: Sequence[str]) -> str:
+    """Return the `lms-desktop` subcommand that a command line runs, or "" if it runs another program."""
+    match command:
+        case [sys.executable, "-m", "tests.node.launcher", *_]:
+            return "node"
+        case [sys.executable, "-m", "lms_desktop", "tutor", action, *_]:
+            return f"tutor {action}"
+        case [sys.executable, "-m", "lms_desktop", subcommand, *_]:
+            return subcommand
+    return ""
+
+
+def _server_number(command: Sequence[str]) -> int:
+    """Give the nodes A, B and C different servers, so that they diverge if a rule depends on hash order."""
+    if "--name" not in command:
+        return 0
+    name = command[command.index("--name") + 1]
+    return sum(name.encode()) % _NODE_SERVERS
 
 
 @contextmanager
@@ -81,8 +101,8 @@ def _as_subreaper() -> Iterator[None]:
 
 
 @cache
-def _server(subcommand: str) -> socket.socket:
-    """Return a socket to the subcommand's fork server, which exits with this process."""
+def _server(subcommand: str, _number: int) -> socket.socket:
+    """Return a socket to one of the subcommand's fork servers, which exits with this process."""
     client_end, server_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with server_end:
         command = [sys.executable, "-m", __name__, subcommand]
@@ -93,9 +113,11 @@ def _server(subcommand: str) -> socket.socket:
 
 
 def _serve(subcommand: str) -> list[str]:
-    """Fork once per request. Returns only in the forked process, with its arguments."""
-    for name in PRELOADED_MODULES[subcommand]:
+    """Fork once per request. Returns only in the forked process, with its module and arguments."""
+    for name in ("lms_desktop.cli.main", *PRELOADED_MODULES[subcommand]):
         importlib.import_module(name)
+    if subcommand == "node":
+        importlib.import_module("lms_desktop.node.ledger.tables").current_schema()  # fills its cache
     vars(limited_process)["BACKGROUND_NICENESS"] = os.getpriority(os.PRIO_PROCESS, 0)
     gc.freeze()
     connection = socket.socket(fileno=os.dup(0))
@@ -131,4 +153,5 @@ def _set_up_child(request: bytes, streams: list[int]) -> list[str]:
 
 
 if __name__ == "__main__":
-    sys.exit(main(_serve(sys.argv[1])))
+    sys.argv = _serve(sys.argv[1])
+    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
