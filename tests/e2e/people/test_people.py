@@ -12,6 +12,7 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, In
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster import importer
+from lms_desktop.client.people.roster.comparison import RosterOptions
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.audit.audit import AuditFilter
@@ -226,7 +227,9 @@ def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path
 
     async def run() -> None:
         admin = await school.create_cluster()
-        plan = await importer.preview_students(admin, path=path)
+        (table,) = await importer.open_roster(path)
+        options = RosterOptions(Role.STUDENT)
+        plan = await importer.preview_table(admin, table, options)
         assert (len(plan.new), len(plan.skipped)) == (9_500, 500)
         report = await importer.export_skipped(plan, tmp_path / "skipped.csv")
         assert report.read_text("utf-8").count("formula error") == 500
@@ -234,14 +237,14 @@ def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path
         first = await importer.import_roster(
             admin, plan, on_progress=lambda *_: stop.set(), should_stop=stop.is_set
         )
-        second = await importer.import_roster(admin, await importer.preview_students(admin, path=path))
+        second = await importer.import_roster(admin, await importer.preview_table(admin, table, options))
         assert (first.is_complete, second.is_complete) == (False, True)
         assert len(first.invited.invitations + second.invited.invitations) == 9_500
         assert sum(len(row.members) for row in await admin.query(list_cohorts)) == 9_500
         await people.rename(
             admin, person=(await by_username(admin, "s1")).person, name="Kim Lee", username="kim"
         )
-        plan = await importer.preview_students(admin, path=path)
+        plan = await importer.preview_table(admin, table, options)
         assert (plan.new, plan.changed, plan.departed) == ([], [], [])
 
     try:
