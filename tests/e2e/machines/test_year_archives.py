@@ -232,3 +232,24 @@ def test_a_missing_file_is_not_freed_and_an_archive_can_supply_it(
         assert await read_work(classroom, version) == WORK
 
     asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_an_earlier_backup_restores_the_files_that_were_archived_since(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario(node: DemoNode) -> None:
+        year = await teach_and_finish(classroom, tmp_path)
+        drive = two_drives(tmp_path)[0]
+        await back_up(classroom.admin, drive)
+        await archive_year(classroom.admin, year.id, tmp_path)
+        wait_until_freed(classroom.school.nodes[0])
+
+        await node.restart()
+        key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
+        await restore_latest(node, drive, key, classroom.passphrase("ines"))
+        assert [has_blob(node, version.manifest) for version in year.versions] == [True, True]
+
+    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with contextlib.closing(node):
+        asyncio.run(scenario(node))

@@ -1,7 +1,13 @@
 """A student who is reset after a year has finished can still get everything of that year."""
 
+import contextlib
+from pathlib import Path
 from unittest.mock import patch
 
+import pytest
+
+from lms_desktop.client import signin
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import archive_course, create_course, enrol
 from lms_desktop.client.courses.extensions import set_exemption
@@ -15,6 +21,7 @@ from lms_desktop.client.hand_over import hand_over
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.report_cards.own_cards import load_own_card
 from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.rewrap import REQUEST_LIFETIME_MS, list_due_past_rewraps
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope
@@ -22,6 +29,8 @@ from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, play
 from tests.support.accounts import reset
+from tests.support.backups import back_up, restore_latest
+from tests.support.polling import eventually
 
 
 async def finish(room: Classroom) -> CourseScope:
@@ -124,3 +133,49 @@ def test_a_request_after_another_teachers_reset_still_needs_approval(classroom: 
         assert await points(mia, past) == [1800]
 
     play(classroom, scenario)
+
+
+@pytest.mark.slow
+def test_a_request_survives_a_restore_and_restores_nothing_that_was_erased(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
+    drive = tmp_path / "drive"
+    drive.mkdir()
+
+    async def scenario(year: Year) -> None:
+        admin = classroom.admin
+        teacher = classroom.instructor.person
+        past = await finish(classroom)
+        mia = await year.reset(classroom.students[0])
+        student_id = mia.person.number
+        await request(mia, past)
+        await back_up(admin, drive)
+
+        await node.restart()
+        key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
+        await restore_latest(node, drive, key, classroom.passphrase("ines"))
+        passphrase = classroom.passphrase(teacher.username)
+        restored = await signin.sign_in(
+            node.link, username=teacher.username, passphrase=passphrase, user_data=node.user_data
+        )
+
+        async def has_quorum() -> bool:
+            return (await restored.status()).quorum
+
+        await eventually(has_quorum)
+        much_later = await admin.now_ms() + 2 * REQUEST_LIFETIME_MS
+        (due,) = await restored.query(list_due_past_rewraps, teacher.number, much_later)
+        assert due.student == student_id
+        await Rewrapper(restored).run()
+        assert not await restored.query(list_due_past_rewraps, teacher.number, much_later)
+
+        # In the original school, the request is still open.
+        content = await erasure.find_personal_content(admin, person=student_id)
+        await erasure.erase(admin, entries=content.own, reason="Request", person=student_id)
+        await Rewrapper(classroom.instructor).run()
+        assert 1800 not in await points(mia, past)
+        assert not await admin.query(list_due_past_rewraps, teacher.number, much_later)
+
+    with contextlib.closing(node):
+        play(classroom, scenario)
