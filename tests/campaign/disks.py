@@ -32,6 +32,8 @@ class Disk:
         self._file = folder.with_suffix(".disk")
         self._filler = folder / FILLER
         folder.mkdir(parents=True)
+        # Another mount namespace may still hold the previous image, and would write to it if it were reused.
+        self._file.unlink(missing_ok=True)
         with self._file.open("wb") as file:
             file.truncate(DISK_BYTES)
         execute("mkfs.ext4", "-q", "-F", "-m", "0", str(self._file))

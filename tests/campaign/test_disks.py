@@ -49,6 +49,24 @@ def test_remount_works_while_another_mount_namespace_holds_the_disk(disk: Disk, 
     assert (tmp_path / "data" / "file").read_bytes() == b"written"
 
 
+def test_a_replaced_disk_that_another_namespace_holds_cannot_write_to_its_successor(
+    disk: Disk, tmp_path: Path
+) -> None:
+    folder = tmp_path / "data"
+    holder = ["unshare", "--mount", "sh", "-c", 'echo && cat && touch "$0/old" && sync -f "$0"', str(folder)]
+    with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        assert other.stdout is not None
+        assert other.stdout.readline()
+        disk.close()
+        folder.rmdir()
+        successor = Disk(folder)  # The fixture unmounts it, because it has the same folder.
+        (folder / "new").touch()
+        successor.flush()
+        successor.cut_power()
+    successor.restore_power()
+    assert {path.name for path in folder.iterdir()} == {"lost+found", "new"}
+
+
 def test_full_disk_rejects_writes_until_space_is_freed(disk: Disk, tmp_path: Path) -> None:
     disk.fill_up()
     with pytest.raises(OSError, match="No space left"):
