@@ -117,6 +117,11 @@ class Actor(GuiDriver):
     async def type(self, text: str) -> None:
         await xdotool("type", "--delay", KEY_DELAY_MS, text)
 
+    def find_rows(self, title: str) -> list[QPushButton]:
+        """Leave out notifications, because one that names an assignment may open a message about it."""
+        rows = super().find_rows(title)
+        return [row for row in rows if not row.objectName().startswith("dashboard.notification.")]
+
 
 class Lesson:
     """The script of the video."""

@@ -273,18 +273,18 @@ class GuiDriver:
         except TimeoutError as error:
             raise AssertionError(f"{error}. On the screen:\n{self.texts()}") from None
 
+    def find_rows(self, title: str) -> list[QPushButton]:
+        """Return the visible list rows that contain `title`."""
+        return [
+            row
+            for row in self.window.findChildren(QPushButton)
+            if row.isVisible() and row.property("kind") == "row" and title in row.accessibleName()
+        ]
+
     async def click_row(self, title: str) -> None:
-        """Click the list row that contains `title`."""
-
-        def rows() -> list[QPushButton]:
-            return [
-                row
-                for row in self.window.findChildren(QPushButton)
-                if row.isVisible() and row.property("kind") == "row" and title in row.accessibleName()
-            ]
-
-        await eventually(rows, title)
-        await self.click_on(rows()[0])
+        """Click the first list row that contains `title`."""
+        await eventually(lambda: self.find_rows(title), title)
+        await self.click_on(self.find_rows(title)[0])
         await self.settle()
 
     async def sign_out_and_close(self) -> None:
