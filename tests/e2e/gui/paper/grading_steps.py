@@ -111,7 +111,8 @@ async def annotate_scripts(story: PaperStory) -> None:
         await omar.select_row(omar.page.list, name)
         tabs = (await omar.find("grading.paper_tabs")).tabBar()
         await omar.click_at(tabs, tabs.tabRect(1).center())
-        await omar.click("annotations.comment")
+        if name == MIA:  # The tool stays on for the next student, and a second click would turn it off.
+            await omar.click("annotations.comment")
         canvas = omar.page.reader.view
         await omar.click_at(canvas.viewport(), canvas.page_transform(0).map(QPointF(400, 110)).toPoint())
         await omar.fill("annotation.text", comment)
