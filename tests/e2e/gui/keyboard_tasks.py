@@ -33,6 +33,7 @@ from tests.e2e.gui.keyboard_driver import KeyboardDriver
 from tests.e2e.lab import submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.course_items import add_material
+from tests.support.fast_kdf import derive_quickly, use_kdf
 from tests.support.name_order import sort_by_first_name
 from tests.support.polling import eventually
 from tests.views.school import WINDOW_SIZE, get_demo_person, open_window
@@ -213,7 +214,7 @@ class KeyboardScenario:
         """Ask and follow up"""
         yusuf = self.open_on("C")
         await yusuf.sign_in_by_keyboard("yusuf")
-        await yusuf.press("ctrl+6")
+        await yusuf.press("ctrl+5")
         await eventually(lambda: yusuf.active_widgets("course.ask"), "the course")
         await yusuf.press_button("course.ask")
         await yusuf.settle()
@@ -382,6 +383,7 @@ TASKS: tuple[tuple[str, Callable[[KeyboardScenario], Awaitable[int]]], ...] = tu
 
 def main(arguments: list[str]) -> int:
     """Run from the command line; returns the exit status."""
+    use_kdf(derive_quickly)
     run_in_qt_loop(KeyboardScenario(Path(arguments[0]).resolve()).run)
     return 0
 
