@@ -53,7 +53,8 @@ def test_a_replaced_disk_that_another_namespace_holds_cannot_write_to_its_succes
     disk: Disk, tmp_path: Path
 ) -> None:
     folder = tmp_path / "data"
-    holder = ["unshare", "--mount", "sh", "-c", 'echo && cat && touch "$0/old" && sync -f "$0"', str(folder)]
+    script = 'cd "$0" && echo && cat && touch old && sync -f .'
+    holder = ["unshare", "--mount", "sh", "-c", script, str(folder)]
     with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout is not None
         assert other.stdout.readline()
@@ -61,8 +62,9 @@ def test_a_replaced_disk_that_another_namespace_holds_cannot_write_to_its_succes
         folder.rmdir()
         successor = Disk(folder)  # The fixture unmounts it, because it has the same folder.
         (folder / "new").touch()
-        successor.flush()
+        successor.restore_power()  # Remounting empties the journal, whose replay would hide the damage.
         successor.cut_power()
+    assert other.returncode == 0
     successor.restore_power()
     assert {path.name for path in folder.iterdir()} == {"lost+found", "new"}
 
