@@ -53,7 +53,9 @@ class ResourceMonitor:
     ) -> None:
         self._pid = pid
         self._limits = limits
-        self._cpu_start = _cpu_seconds(pid)  # Under Wine, a new process starts with its parent's CPU time.
+        self._cpu_start = process_cpu_seconds(
+            pid
+        )  # Under Wine, a new process starts with its parent's CPU time.
         self._deadline = time.monotonic() + wall_clock_factor * limits.seconds
 
     def exceeded_limit(self, *descendants: psutil.Process) -> Literal["time", "memory", ""]:
@@ -61,7 +63,7 @@ class ResourceMonitor:
         for pid in (self._pid, *(child.pid for child in descendants)):
             if (
                 time.monotonic() > self._deadline
-                or _cpu_seconds(pid) - self._cpu_start > self._limits.seconds
+                or process_cpu_seconds(pid) - self._cpu_start > self._limits.seconds
             ):
                 return "time"
             with suppress(psutil.Error):
@@ -245,7 +247,8 @@ def find_process(pid: int) -> psutil.Process:
     return psutil.Process(pid)
 
 
-def _cpu_seconds(pid: int) -> float:
+def process_cpu_seconds(pid: int) -> float:
+    """Return the user and system CPU time of a process, or 0 if it cannot be read."""
     try:
         times = find_process(pid).cpu_times()
     except psutil.Error:

@@ -18,10 +18,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
-import psutil
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
+from lms_desktop.system.limited_process import process_cpu_seconds
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -105,12 +105,10 @@ class BackupJob:
         self._cancelled = True
 
     def _note_cpu_use(self) -> None:
-        with contextlib.suppress(psutil.Error):
-            times = psutil.Process(self._process.pid).cpu_times()
-            cpu_s = times.user + times.system
-            if cpu_s >= self._cpu_s + MIN_BUSY_CPU_S:
-                self._cpu_s = cpu_s
-                self._last_active_at = time.monotonic()
+        cpu_s = process_cpu_seconds(self._process.pid)
+        if cpu_s >= self._cpu_s + MIN_BUSY_CPU_S:
+            self._cpu_s = cpu_s
+            self._last_active_at = time.monotonic()
 
     def _kill(self) -> None:
         """Kill the subprocess without waiting, since one blocked on a share may never exit."""
