@@ -59,8 +59,8 @@ FAULTS = {
     ),
     "office key protects private data": Fault(
         "school/encrypted_items.py",
-        "AND c.is_provisioned AND",
-        "AND 0 AND",
+        "(c.is_provisioned AND",
+        "(0 AND",
         seed=23,
         difference="the school did not refuse",
     ),
