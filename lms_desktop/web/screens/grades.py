@@ -67,6 +67,8 @@ async def show_all(app: App, year: int = 0) -> Element:
         list_cards(session),
     )
     if scope not in periods:
+        if year:
+            raise not_found_error()
         scope = next(iter(periods))
         entries = await own_grades.load_own_grades(session, scope)
     await request_rewraps(session, scope)
