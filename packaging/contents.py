@@ -75,6 +75,7 @@ SYSTEM_LIBRARIES = (
     "libGL.so*", "libGLX.so*", "libGLdispatch.so*", "libEGL.so*", "libOpenGL.so*", "libdrm.so*", "libgbm.so*",
     "libX11.so*", "libX11-xcb.so*", "libxcb.so*", "libwayland-*.so*",
     "libfontconfig.so*", "libfreetype.so*", "libdbus-1.so*", "libcups.so*", "libpulse*.so*",
+    "libexpat.so*",  # Fontconfig needs it too, and Debian 12's copy does not load on Ubuntu 22.04.
 )  # fmt: skip
 
 
