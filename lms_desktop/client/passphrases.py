@@ -8,6 +8,7 @@ their local autosaves again.
 import asyncio
 import contextlib
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
 from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
@@ -15,7 +16,7 @@ from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.recovery.lost_changes import count_lost_changes
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.signin import sign_in
-from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions import abandoned, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.submissions.submit import UPLOAD_KEY_PREFIX
 from lms_desktop.client.workspaces.workspace import AUTOSAVE_PREFIX
@@ -134,27 +135,37 @@ async def _rotate_with_new_keys(session: Session, passphrase: str) -> None:
         renewed.sign_out()
 
 
-async def recover_autosaves(session: Session, *, old_passphrase: str) -> int:
+async def recover_autosaves(session: Session, *, old_passphrase: str, folder: Path | None = None) -> int:
     """Reopen this computer's autosaves and edited files from before a reset, and return their number.
 
-    Submissions whose course key a restore has lost are sent again, and counted too.
+    Submissions whose course key a restore has lost are sent again, and counted too. If there is a `folder`,
+    the files of `abandoned` submissions are saved in it, and those submissions are counted as well.
 
     Unfinished submissions are left out, because they would be sent without review. So are workspaces, whose
     folders change with a reset and which staff restore.
 
     Raises:
-        SignInError: This is none of the user's last passphrases before the reset.
+        SignInError: This is none of the user's last passphrases before the reset or restore.
         FileWriteError: A file could not be restored.
-        ClientError: A submission could not be sent again.
+        ClientError: A submission could not be sent again or saved.
     """
-    for row in await session.query(list_former_keys, session.person.number):
+    former = await session.query(list_former_keys, session.person.number)
+    archived = abandoned.list_archived_keys(await abandoned.list_abandoned(session))
+    own_seeds = {key.seed for key in session.keys.decryption_keys}
+    for row in (*former, *archived):
         with contextlib.suppress(SignInError):
             keys = await unwrap_keys(session.cluster_id, row, old_passphrase)
-            texts = await session.local_autosaves.adopt(
-                [key.seed for key in keys.decryption_keys], skip=(UPLOAD_KEY_PREFIX, AUTOSAVE_PREFIX)
+            # The keys from a passphrase change that a restore has undone include the current ones.
+            other_keys = [key for key in keys.decryption_keys if key.seed not in own_seeds]
+            count = await session.local_autosaves.adopt(
+                [key.seed for key in other_keys], skip=(UPLOAD_KEY_PREFIX, AUTOSAVE_PREFIX)
             )
-            files = await asyncio.to_thread(working_copies.recover, session, keys.decryption_keys)
-            return texts + files + await LostSubmissionMonitor(session).recover(keys)
+            if other_keys:
+                count += await asyncio.to_thread(working_copies.recover, session, other_keys)
+            count += await LostSubmissionMonitor(session).recover(keys)
+            if folder is not None:
+                count += await abandoned.save_abandoned(session, keys, folder)
+            return count
     raise SignInError(
         _("Incorrect passphrase."), hint=_("Enter the passphrase that you had before the reset.")
     )

@@ -668,6 +668,31 @@ class ListOrphans(Request[OrphanPage]):
     start: Count
 
 
+class AbandonedSubmission(Extensible):
+    """A submission that only this machine's archive of an earlier epoch has.
+
+    Attributes:
+        title: Its assignment's title.
+        keys: The student's newest wrapped keys in that archive, each an encoded `PersonKeysRow`.
+    """
+
+    SINCE = 3
+
+    envelope: bytes
+    course: Number
+    title: str
+    keys: Annotated[tuple[bytes, ...], Meta(max_length=10)]
+
+
+class GetAbandonedSubmission(Request[AbandonedSubmission | None]):
+    """Get one of a student's lost submissions that were not resent, oldest first. Nil after the last."""
+
+    SINCE = 3
+
+    student: Number
+    offset: Count
+
+
 class ReopenClientSession(CommandRequest[Count]):
     """Get the next free sequence number in this command's client session.
 

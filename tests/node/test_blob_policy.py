@@ -10,7 +10,9 @@ from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.outbox.orphan_reader import ArchivedSubmission
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import AbandonedSubmission
 from tests.node.blobs.files import store_blob
 from tests.node.endpoints import now_ms
 from tests.node.in_process import in_process_cluster
@@ -59,5 +61,20 @@ def test_garbage_is_collected_only_once_the_ledger_is_known_to_be_current(
             assert node.work._policy.gc_roots() is None, "the clock has not run for the grace period"
             node.host.retention._jumped_ms -= GC_GRACE_PERIOD_S * 1000
             await eventually(lambda: node.store.manifest(blob) is None)
+
+    asyncio.run(scenario())
+
+
+def test_files_of_an_abandoned_submission_are_neither_garbage_nor_evicted(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, 2) as nodes:
+            node = nodes.running[2]
+            policy = node.work._policy
+            blob, _manifest = store_blob(node.store, b"an essay that the backup lacks", 1_000)
+            await eventually(lambda: policy.referenced() is not None)
+            details = AbandonedSubmission(b"", 1, "Essay", ())
+            node.work._orphans._abandoned.add(ArchivedSubmission((9, bytes(16), 0), 9, 1, blob, details))
+            assert blob in (policy.referenced() or ())
+            assert blob in (policy.pinned() or ())
 
     asyncio.run(scenario())

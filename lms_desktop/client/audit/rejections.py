@@ -43,6 +43,7 @@ _REASONS: Final[dict[int, str]] = {
     Outcome.NO_ATTEMPTS_LEFT: N_("No attempts were left."),
     Outcome.NO_OPEN_ATTEMPT: N_("The attempt was not in progress."),
     Outcome.SUBMISSION_TOO_LARGE: N_("The files exceeded the assignment's size limit."),
+    Outcome.NOT_SENT: N_("The web page could not send it, or the school had been restored."),
     Outcome.QUOTA_EXCEEDED: N_("The storage limit had been reached."),
 }
 """Reasons for rejection, worded for someone who reads them later and may not be the command's author.

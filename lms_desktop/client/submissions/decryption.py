@@ -10,7 +10,7 @@ from lms_desktop.client.files.blobs import StoredFiles, hash_mismatch_error
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import YEAR_ARCHIVED
 from lms_desktop.school.grading.grades import GradeRow
-from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.item_encryption import FileKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, SubmissionFiles, file_commitment
 from lms_desktop.wire import WireError, decode
@@ -44,18 +44,26 @@ async def load_file_list(
     """
     if details.file_list is None:
         return details
-    blob = StoredFiles(
-        session.link, version.manifest, FileKey(item_key, encryption_context(version, SUBMISSION)), ()
-    )
+    key = FileKey(item_key, encryption_context(version, SUBMISSION))
+    return replace(details, files=await read_file_list(session, version, key, details))
+
+
+async def read_file_list(
+    session: Session, version: SubmissionRow | Submission, key: FileKey, details: SubmissionContent
+) -> SubmissionFiles:
+    """Return the files of a submission, which need not be in the ledger. Raises as `load_file_list`."""
+    if details.file_list is None:
+        return details.files
+    blob = StoredFiles(session.link, version.manifest, key, ())
     size = details.file_list.size
     raw = b"".join([chunk async for chunk in blob.read_range(version.size - size, size)])
     try:
-        files = decode(SubmissionFiles, raw, limit=MAX_FILE_LIST_BYTES)
+        files: SubmissionFiles = decode(SubmissionFiles, raw, limit=MAX_FILE_LIST_BYTES)
     except WireError as error:
         raise hash_mismatch_error() from error
     if file_commitment(details.nonce, files) != version.file_commitment:
         raise hash_mismatch_error()
-    return replace(details, files=files)
+    return files
 
 
 async def decrypt_own_details(session: Session, version: SubmissionRow) -> SubmissionContent:

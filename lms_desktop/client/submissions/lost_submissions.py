@@ -20,7 +20,7 @@ from lms_desktop.client.errors import (
     SignedOutError,
 )
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions import claims, reencryption
+from lms_desktop.client.submissions import abandoned, claims, reencryption
 from lms_desktop.client.submissions.receipts import fetch_raw_receipt, iter_earlier_receipts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import get_assignment
@@ -94,6 +94,7 @@ class LostSubmissionMonitor:
         self._scanned_epoch = 1  # Last epoch scanned for earlier receipts; epoch 1 has none.
         self._unavailable: set[int] = set()  # Submissions whose receipts cannot be obtained.
         self._claimed: set[tuple[int, tuple[int, int]]] = set()  # (claim epoch, receipt position)
+        self._reporter = abandoned.AbandonedWorkReporter(session)
         self._lock = asyncio.Lock()
 
     async def run(self) -> tuple[str, ...]:
@@ -110,11 +111,15 @@ class LostSubmissionMonitor:
             messages: list[str] = []
             try:
                 epoch_starts = [row.position for row in await self._session.query(list_epochs)]
+                was_recovered = len(epoch_starts) > 1
+                unverifiable = await abandoned.list_unverifiable(self._session) if was_recovered else []
                 for saved in await self._list_lost(epoch_starts):
-                    messages += await self._claim(saved, len(epoch_starts))
-                if len(epoch_starts) > 1:
+                    if all(saved.receipt.envelope != envelope.raw for envelope in unverifiable):
+                        messages += await self._claim(saved, len(epoch_starts))
+                if was_recovered:
                     await self._reencrypt(self._session.keys, self._defer_or_raise)
                 await self._save_new_receipts(await self._load(), epoch_starts)
+                messages += await self._reporter.report(unverifiable)
             except SignedOutError:
                 pass
             except ClientError as error:

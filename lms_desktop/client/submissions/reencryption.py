@@ -86,7 +86,8 @@ async def _list_signers(session: Session, keys: PersonKeys) -> list[bytes]:
     return [row.signing for row in islice(newest_first, len(keys.decryption_keys))]
 
 
-def _unwrap_original_key(keys: PersonKeys, item: EncryptedItem, context: EncryptionContext) -> bytes:
+def unwrap_original_key(keys: PersonKeys, item: EncryptedItem, context: EncryptionContext) -> bytes:
+    """Return a submission's item key. Raises `InvalidDataError` if it is not wrapped for one of `keys`."""
     assert item.student is not None  # The rules check this before the key generation.
     for key in keys.earlier:
         with suppress(InvalidDataError):
@@ -112,7 +113,7 @@ async def send_copy(session: Session, keys: PersonKeys, stranded: Envelope) -> N
     original_id = CommandRef(stranded.author, stranded.client_session, stranded.seq)
     old_context = original_id.context(SUBMISSION, assignment.course, command.assignment)
     item = command.details
-    old_key = _unwrap_original_key(keys, item, old_context)
+    old_key = unwrap_original_key(keys, item, old_context)
     details = decode(SubmissionContent, decrypt_item(old_key, item.ciphertext, old_context))
 
     copy_id = _copy_id(session.keys.encryption, stranded)

@@ -7,30 +7,37 @@ import json
 import logging
 import sqlite3
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
+from dataclasses import dataclass
+from functools import cache
+from itertools import chain
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.ledger.client_sessions import recorded_position
+from lms_desktop.node.ledger.client_sessions import CommandKey, recorded_position
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.storage import database, segment_files, segment_format
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
+from lms_desktop.protocol.consensus import Entry
+from lms_desktop.protocol.local import AbandonedSubmission
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
 from lms_desktop.school import (
     limits,
     registry,  # noqa: F401  # registers every kind of command
 )
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.messages.threads import ThreadPost, get_thread
-from lms_desktop.school.people.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role, list_wrapped_keys
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
 from lms_desktop.school.schema import Trait, derive_record_id
+from lms_desktop.school.submissions.receipt_verification import parse_submission
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.wire import InvalidDataError, decode, encode
 
@@ -46,7 +53,56 @@ WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
     AND v.idx NOT IN (SELECT position FROM school_erased)
 ORDER BY v.idx LIMIT :limit
 """
+_SELECT_SUBMISSIONS: Final = """
+SELECT position FROM school_submissions
+WHERE position > :fork AND student < :first_new_person
+    AND position NOT IN (SELECT position FROM school_erased)
+ORDER BY position LIMIT :limit
+"""
+T = TypeVar("T")
 _log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class ArchivedSubmission:
+    """A submission of an earlier epoch. `timestamp` is when it was committed, or else queued (Unix ms)."""
+
+    key: CommandKey
+    student: int
+    timestamp: int
+    manifest: bytes
+    details: AbandonedSubmission
+
+
+@dataclass(frozen=True, slots=True)
+class _AbandonedHistory:
+    """An open archive folder. `fork` is the last log index that it shares with the current ledger."""
+
+    folder: Path
+    db: sqlite3.Connection
+    log: TieredLogReader
+    fork: int
+    first_new_person: int
+
+    def committed(self, sql: str, **values: object) -> Iterator[tuple[Entry, Envelope]]:
+        """Yield the commands at the log indexes that `sql` selects."""
+        values.update(fork=self.fork, first_new_person=self.first_new_person, limit=MAX_ORPHANS)
+        for (index,) in self.db.execute(sql, values).fetchall():
+            entry = self.log.entry(index)
+            if entry is not None:
+                yield entry, Envelope.parse(decode_payload(entry.payload)[0])
+
+    def pending(self) -> Iterator[outbox_db.Item]:
+        """Yield the outbox items without an outcome whose authors exist in both histories."""
+        if (self.folder / outbox_db.FILE_NAME).exists():
+            with _connect(self.folder / outbox_db.FILE_NAME) as outbox:
+                for item in map(outbox_db.Item.from_row, outbox.execute(outbox_db.SELECT_ITEMS)):
+                    if (
+                        item.is_pending
+                        and item.envelope.author < self.first_new_person
+                        and item.envelope.kind in COMMAND_SPECS
+                    ):
+                        yield item
 
 
 def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
@@ -56,14 +112,25 @@ def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
         data_dir: The node's data folder. Its ledger must have reached the current epoch.
         cluster: Folders of another school, or of this epoch, are skipped. Unreadable ones are logged.
     """
-    orphans: list[Orphan] = []
+    return _read_archives(data_dir, cluster, _read_commands)
+
+
+def read_submissions(data_dir: Path, cluster: ClusterInfo) -> list[ArchivedSubmission]:
+    """Like `read_orphans`, for the submissions that students made themselves."""
+    return _read_archives(data_dir, cluster, _read_submissions)
+
+
+def _read_archives(
+    data_dir: Path, cluster: ClusterInfo, read: Callable[[_AbandonedHistory], Iterator[T]]
+) -> list[T]:
+    results: list[T] = []
     for folder in sorted(data_dir.glob("before-*")):
         try:
             if may_have_orphans(folder, cluster):
-                orphans.extend(_read_folder(data_dir, folder))
+                results.extend(_read_folder(data_dir, folder, read))
         except (NodeError, InvalidDataError, OSError, sqlite3.Error):
             _log.exception("orphaned commands in %s cannot be read", folder.name)
-    return orphans
+    return results
 
 
 def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
@@ -72,7 +139,9 @@ def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
     return former is None or (former.cluster_id == cluster.cluster_id and former.epoch < cluster.epoch)
 
 
-def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:
+def _read_folder(
+    data_dir: Path, folder: Path, read: Callable[[_AbandonedHistory], Iterator[T]]
+) -> Iterator[T]:
     # The machine that the school was recovered from keeps its ledger and archives only its outbox.
     source = folder if (folder / database.LEDGER_FILE).exists() else data_dir
     with (
@@ -94,31 +163,38 @@ def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:
             "WHERE position > ? AND kind IN (?, ?) AND code = 0",
             (limits.MAX_NUMBER, fork, PersonAdd.KIND, AdministratorAppoint.KIND),
         )
-        values = {
-            "fork": fork,
-            "student": int(Role.STUDENT),
-            "first_new_person": first_new_person,
-            "student_records": json.dumps(
-                [name for name, kind in RECORD_TYPES.items() if kind.STUDENT_RESTORABLE]
-            ),
-            "limit": MAX_ORPHANS,
-        }
-        for (index,) in db.execute(_SELECT_ORPHANS, values).fetchall():
-            entry = log.entry(index)
-            if entry is not None:
-                envelope = Envelope.parse(decode_payload(entry.payload)[0])
-                yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=index)
-        if (folder / outbox_db.FILE_NAME).exists():
-            with _connect(folder / outbox_db.FILE_NAME) as outbox:
-                for item in map(outbox_db.Item.from_row, outbox.execute(outbox_db.SELECT_ITEMS)):
-                    if (
-                        item.is_pending
-                        and item.envelope.author < first_new_person
-                        and item.envelope.kind in COMMAND_SPECS
-                    ):
-                        yield _build_orphan(
-                            db, item.envelope, item.queued_ms, first_new_person, label=item.label
-                        )
+        yield from read(_AbandonedHistory(folder, db, log, fork, first_new_person))
+
+
+def _read_commands(history: _AbandonedHistory) -> Iterator[Orphan]:
+    db = history.db
+    first_new_person = history.first_new_person
+    records = json.dumps([name for name, kind in RECORD_TYPES.items() if kind.STUDENT_RESTORABLE])
+    for entry, envelope in history.committed(
+        _SELECT_ORPHANS, student=int(Role.STUDENT), student_records=records
+    ):
+        yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=entry.index)
+    for item in history.pending():
+        yield _build_orphan(db, item.envelope, item.queued_ms, first_new_person, label=item.label)
+
+
+def _read_submissions(history: _AbandonedHistory) -> Iterator[ArchivedSubmission]:
+    @cache
+    def keys_of(student: int) -> tuple[bytes, ...]:
+        return tuple(encode(row) for row in list_wrapped_keys(history.db, student))
+
+    committed = ((envelope, entry.timestamp) for entry, envelope in history.committed(_SELECT_SUBMISSIONS))
+    pending = ((item.envelope, item.queued_ms) for item in history.pending())
+    for envelope, timestamp in chain(committed, pending):
+        command = parse_submission(envelope.raw)
+        if command is None or command.collected_from:
+            continue
+        key = (envelope.author, envelope.client_session, envelope.seq)
+        for row in get_assignment(history.db, command.assignment):
+            details = AbandonedSubmission(
+                envelope.raw, row.course, row.content.title, keys_of(envelope.author)
+            )
+            yield ArchivedSubmission(key, envelope.author, timestamp, command.manifest, details)
 
 
 def _build_orphan(

@@ -21,7 +21,8 @@ from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.ledger.client_sessions import CommandKey, EntryOutcome
 from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
-from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans
+from lms_desktop.node.outbox.abandoned_work import AbandonedWork
+from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans, read_submissions
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -74,6 +75,7 @@ class OrphanTracker:
         self._by_replacement_client_session: dict[bytes, int] = {}
         self._enrolments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by student
         self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
+        self._abandoned = AbandonedWork(host.ledger)
         self.loaded = me.cluster.epoch <= 1
         """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
         self._caught_up = asyncio.Event()
@@ -82,6 +84,7 @@ class OrphanTracker:
             GetOrphans, lambda _, request: tuple(map(_without_label, self._page(request.start)))
         )
         server.register(local.ListOrphans, lambda request: self._page(request.start))
+        server.register(local.GetAbandonedSubmission, self._abandoned.get)
         server.register(local.CountOrphans, self._count)
         server.register(local.ReopenClientSession, self._reopen_client_session)
         server.register(
@@ -92,14 +95,16 @@ class OrphanTracker:
         """Start collecting orphans in the background, unless the school is in its first epoch."""
         if not self.loaded:
             self._host.on_applied(self._on_applied)
+            self._host.on_applied(self._abandoned.on_applied)
             self._task = asyncio.create_task(self._run())
 
     async def close(self) -> None:
         await cancel_and_wait(self._task)
 
     def pending_manifests(self) -> set[bytes]:
-        """Return the manifest hashes of pending orphans, which garbage collection must keep."""
-        return {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
+        """Return the manifest hashes of pending orphans and abandoned submissions, which must be kept."""
+        blobs = {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
+        return blobs | self._abandoned.manifests()
 
     def blocks(self, item: Item) -> bool:
         """Return whether a submission must wait until a command that a recovery lost has been restored.
@@ -151,7 +156,11 @@ class OrphanTracker:
             await self._caught_up.wait()
         self._host.commit_applied()  # the worker thread sees committed rows only
         try:
-            await self._add_all(await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster))
+            orphans = await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster)
+            for submission in await asyncio.to_thread(read_submissions, self._me.folder, self._me.cluster):
+                self._abandoned.add(submission)
+                await asyncio.sleep(0)
+            await self._add_all(orphans)
         finally:
             self.loaded = True
         fetched: set[int] = set()

@@ -307,7 +307,7 @@ def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: Com
     UnsentWorkReport,
     562,
     N_("{who} tried to report work that could not be sent."),
-    N_("{who} could not send work in “{course}” from the web page."),
+    N_("{who} could not send work in “{course}”."),
     since=2,
 )
 def _apply_unsent_work_report(db: Database, command: UnsentWorkReport, ctx: CommandContext) -> RuleResult:

@@ -793,6 +793,15 @@ def list_former_keys(db: Database, person: int) -> list[PersonKeysRow]:
     return fetch_rows(PersonKeysRow, db.execute(sql, (person,)))
 
 
+def list_wrapped_keys(db: Database, person: int) -> list[PersonKeysRow]:
+    """Return a person's last ten keys, including the current one, newest first."""
+    sql = _PEOPLE.format(more=", k.key, k.signing, k.encryption, k.wrapped, k.earlier_keys")
+    sql += """JOIN school_person_keys k ON k.person = p.person
+        WHERE p.person = ? AND k.wrapped NOT NULL ORDER BY k.key DESC LIMIT 9"""
+    current = [row for row in get_person_keys(db, person) if row.wrapped is not None]
+    return current + fetch_rows(PersonKeysRow, db.execute(sql, (person,)))
+
+
 @query
 def get_invitation(db: Database, public: bytes) -> list[InvitationRow]:
     """Return the invitation whose code derives this public key, or no rows."""

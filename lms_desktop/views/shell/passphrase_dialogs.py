@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
+
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
@@ -12,7 +15,7 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import label, named
-from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, secret_field
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, choose_folder, form_field, secret_field
 
 
 class ChangePassphraseDialog(Dialog):
@@ -86,29 +89,46 @@ class NewPassphraseDialog(Dialog):
 
 
 class RecoverAutosavesDialog(Dialog):
-    """Asks for the passphrase from before a reset, to reopen the text and files saved under it."""
+    """Asks for the passphrase from before a reset or restore, to reopen the text and files saved under it."""
 
-    def __init__(self, parent: QWidget, context: PageContext) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, *, has_abandoned_work: bool = False) -> None:
         super().__init__(
             parent, "recover_autosaves", _("Recover unsent work"), _("&Recover"), context.messages
         )
         self._session = context.session
+        self._has_abandoned_work = has_abandoned_work
         self._old = secret_field("recover_autosaves.old", _("Old passphrase"))
         text = _(
             "Your old passphrase opens what was autosaved on this computer before the reset. Recover it only "
             "if you worked here yourself: anyone who knew that passphrase could have written it."
         )
-        if self._session.person.role is Role.STUDENT:
+        if has_abandoned_work:
+            text += "\n\n" + _(
+                "To get back lost submissions, enter the passphrase that you had when you submitted them. "
+                "Then choose a folder that only you can open."
+            )
+        elif self._session.person.role is Role.STUDENT:
             text += "\n\n" + _("Submissions that were lost when the school was restored are sent again.")
         self.add(label(text, wrap=True), form_field(_("Old &passphrase"), self._old))
         self.on_submit = self._recover
 
+    async def _ask_for_folder(self) -> Path:
+        answer: asyncio.Future[Path] = asyncio.get_running_loop().create_future()
+        dialog = choose_folder(
+            self, _("Choose a folder"), lambda path: answer.done() or answer.set_result(path)
+        )
+        dialog.rejected.connect(lambda: answer.cancel())
+        return await answer
+
     async def _recover(self) -> None:
-        if not await recover_autosaves(self._session, old_passphrase=self._old.text()):
+        folder = await self._ask_for_folder() if self._has_abandoned_work else None
+        if not await recover_autosaves(self._session, old_passphrase=self._old.text(), folder=folder):
             raise InvalidInputError(
                 _("There is nothing to recover on this computer."),
                 hint=_("Try the computer that you were using."),
             )
         self.messages.success(
             _("Recovered. Open the page on which you were typing. Files are listed at your next sign-in.")
+            if folder is None
+            else _("Check the files in “{folder}”, and submit them again.").format(folder=folder)
         )

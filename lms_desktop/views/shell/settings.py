@@ -11,6 +11,7 @@ from lms_desktop.client.home_access.devices import load_devices
 from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.abandoned import list_abandoned
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Changes
@@ -124,6 +125,11 @@ class SettingsPage(Page):
             self._review_notice,
             gap=12,
         )
+        self._has_abandoned_work = False
+        self._recover = button(
+            _("Recover unsent work ..."), "settings.recover_autosaves", on_click=self._open_recovery
+        )
+        self._recover.hide()
         cards = [
             Card(
                 label(_("Security"), "section"),
@@ -131,6 +137,7 @@ class SettingsPage(Page):
                 self._unlock_hint,
                 hbox(self.pin, None),
                 *(hbox(action, None) for action in self._build_passphrase_buttons()),
+                hbox(self._recover, None),
                 gap=12,
             ),
             *self._build_access_cards(),
@@ -186,15 +193,10 @@ class SettingsPage(Page):
             icon_name="edit",
             on_click=lambda: ChangePassphraseDialog(self, self.context).open(),
         )
-        was_reset = not self.session.decryptor.has_own_key(1)
-        if not was_reset:
-            return [change]
-        recover = button(
-            _("Recover unsent work ..."),
-            "settings.recover_autosaves",
-            on_click=lambda: RecoverAutosavesDialog(self, self.context).open(),
-        )
-        return [change, recover]
+        return [change]
+
+    def _open_recovery(self) -> None:
+        RecoverAutosavesDialog(self, self.context, has_abandoned_work=self._has_abandoned_work).open()
 
     def _build_report_cards(self) -> list[Card]:
         if not self.session.supports(ReportCard):
@@ -296,6 +298,9 @@ class SettingsPage(Page):
             self._home_access.setVisible(access.gateway_enabled or bool(devices))
         self._show_school()
         self._show_pin()
+        self._has_abandoned_work = bool(await list_abandoned(self.session))
+        was_reset = self.session.supports(PassphraseChange) and not self.session.decryptor.has_own_key(1)
+        set_visible(self._recover, was_reset or self._has_abandoned_work)
 
     def _show_school(self) -> None:
         minutes = self.session.idle_minutes

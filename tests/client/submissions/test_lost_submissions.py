@@ -19,7 +19,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.local_autosaves import LocalAutosaveStore
 from lms_desktop.client.submissions import claims, lost_submissions
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor, SavedReceipt
-from lms_desktop.protocol.local import ListEarlierReceipts
+from lms_desktop.protocol.local import GetAbandonedSubmission, ListEarlierReceipts
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.keyring import PersonKeys
@@ -68,7 +68,9 @@ class FakeSession:
     async def uncommitted_ids(self) -> set[int]:
         return set()
 
-    async def call(self, request: ListEarlierReceipts) -> tuple[bytes, ...]:
+    async def call(self, request: ListEarlierReceipts | GetAbandonedSubmission) -> tuple[bytes, ...] | None:
+        if isinstance(request, GetAbandonedSubmission):
+            return None
         assert request.author == ALICE
         return tuple(self.node_receipts[request.start : request.start + 1])
 

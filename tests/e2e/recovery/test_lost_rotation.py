@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from lms_desktop.client.audit.rejected_text import load_rejected_texts
 from lms_desktop.client.audit.rejections import (
     list_own_rejections,
-    list_unrecorded_rejections,
     load_author_notices,
     load_staff_notices,
 )
@@ -157,21 +156,3 @@ async def test_a_message_for_a_lost_key_returns_to_its_author(classroom: Classro
     (notice,) = await load_author_notices(student)
     assert "restore" in notice.text
     assert [each.text for each in await load_rejected_texts(student, notice.rows)] == ["May I talk to you?"]
-
-
-@async_test
-async def test_a_student_is_told_of_work_whose_personal_key_was_lost(
-    classroom: Classroom, tmp_path: Path
-) -> None:
-    student = classroom.students[0]
-    essay = tmp_path / "essay.txt"
-    essay.write_text("My essay")
-    async with abandoned_history(classroom):
-        student = await sign_in_again(student, await change_passphrase(student, classroom.passphrase("mia")))
-        await submit_file(student, classroom.assignment, essay)
-        await LostSubmissionMonitor(student).run()
-    student = await sign_in(classroom.school, "mia")
-    await wait_for_sync(student)
-    (message,) = await LostSubmissionMonitor(student).run()
-    assert "Submit it again" in message
-    assert Submission.KIND in [item.kind for item in await list_unrecorded_rejections(student)]
