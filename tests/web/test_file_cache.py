@@ -7,14 +7,18 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.courses import announcements
+from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.errors import FileWriteError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.materials import FileSet, Material
 from lms_desktop.web.file_cache import MAX_CACHE_BYTES, FileCache, FileListing, WorkStorage, attachment_name
 from lms_desktop.web.screens import shell
+from lms_desktop.web.screens.files import FileReader, FilesAddress, Origin
 from tests.e2e.lab import Classroom
 from tests.support.course_items import add_material, archive_assignment
+from tests.support.polling import eventually
 from tests.web.phone import MemoryStorage, Phone, with_phone
 from tests.web.sample_content import add_image, add_worksheet
 from tests.web.tab import Tab
@@ -67,6 +71,49 @@ def test_on_mobile_data_only_what_the_student_asks_for_is_downloaded(
             with pytest.raises(InvalidInputError):
                 await Tab(app).open(route)
         assert not await phone.storage.names("course-file/")
+
+    with_phone(classroom, scenario)
+
+
+def test_the_offline_status_is_refreshed_when_staff_replace_an_attachment(
+    classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    corrected = tmp_path / "corrected.txt"
+    corrected.write_text("Label the tentacles.")
+
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        worksheet = await add_worksheet(classroom, tmp_path)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.open(f"assignment/{worksheet}")
+            await tab.press("Keep offline")
+            row = await get_assignment(staff, worksheet)
+            await edit_assignment(
+                staff, assignment=worksheet, replaces=row.revision, content=row.content, paths=[corrected]
+            )
+            await phone.student.link.call(CatchUp())
+            events: list[str] = []
+            monkeypatch.setattr(app, "emit", lambda name, _detail=None: events.append(name))
+            assert "Keep offline" in await tab.open()
+            assert "files" in events, "a browser has loaded the status before the screen arrives"
+
+    with_phone(classroom, scenario)
+
+
+def test_the_next_attachment_is_downloaded_while_the_page_is_still_reconnecting(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario(phone: Phone) -> None:
+        worksheet = await add_worksheet(classroom, tmp_path)
+        async with phone.tab() as app:
+            reader = await FileReader.open(app, FilesAddress(Origin.ATTACHMENTS, worksheet))
+            (tasks,) = (file for file in reader.files if file.name == "tasks.txt")
+            phone.is_online = False
+            app.wake()
+            await eventually(lambda: app.status.state == "offline")
+            phone.is_online = True
+            assert await reader.read(tasks) == b"Label the polyp."
 
     with_phone(classroom, scenario)
 

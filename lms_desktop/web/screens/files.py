@@ -131,6 +131,8 @@ class FileReader:
     Attributes:
         previews: See `FileSet.locate_previews`.
         remote: None if the school cannot be reached.
+        session: The one that opened `remote`. Files have their own connection, which can recover from an
+            outage while `App.session` still raises.
     """
 
     app: App
@@ -139,18 +141,20 @@ class FileReader:
     previews: Mapping[FileEntry, tuple[FileEntry, int]]
     remote: StoredFiles | None = None
     marks: Marks = ()
+    session: Session | None = None
 
     @classmethod
     async def open(cls, app: App, address: FilesAddress) -> Self:
         """Ask the school which files there are. Only during an outage does the device's listing apply."""
         try:
-            remote, marks = await address.open(await app.session())
+            session = await app.session()
+            remote, marks = await address.open(session)
         except ClientError as error:
             listing = await app.files.load_listing(str(address))
             if not is_outage(error) or listing.attachments is None:
                 raise
             return cls(app, address, listing.attachments.files, listing.attachments.locate_previews())
-        return cls(app, address, remote.files, remote.previews, remote, marks)
+        return cls(app, address, remote.files, remote.previews, remote, marks, session)
 
     def entry(self, index: int) -> FileEntry:
         if index >= len(self.files):
@@ -161,9 +165,9 @@ class FileReader:
         """Return a file. Raises `NodeUnreachableError` offline, unless it is on the device."""
 
         async def download() -> bytes:
-            if self.remote is None:
+            if self.remote is None or self.session is None:
                 raise _not_stored_error()
-            return await _download(await self.app.session(), self.remote, file, progress)
+            return await _download(self.session, self.remote, file, progress)
 
         return await _read_through(self.app, self.address, attachment_name(file), download)
 

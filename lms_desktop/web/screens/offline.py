@@ -31,6 +31,7 @@ async def record_listing(app: App, files: FilesAddress, content: Assignment | Ma
     """Note which files an item has. Call it whenever its screen is built, so that both agree offline."""
     images = tuple(dict.fromkeys(IMAGE_URL.findall(content.text)))
     await app.files.save_listing(str(files), FileListing(content.files, images))
+    app.emit("files")  # The status on the screen was built from the previous listing.
 
 
 def status_part(files: FilesAddress, content: Assignment | Material) -> Element | None:
