@@ -28,6 +28,7 @@ from lms_desktop.school.people.people import get_person_keys, list_former_keys
 from lms_desktop.trust.keyring import (
     STAFF_PASSPHRASE_WORDS,
     STUDENT_PASSPHRASE_WORDS,
+    PersonKeys,
     wrap_with_new_passphrase,
 )
 
@@ -162,10 +163,25 @@ async def recover_autosaves(session: Session, *, old_passphrase: str, folder: Pa
             )
             if other_keys:
                 count += await asyncio.to_thread(working_copies.recover, session, other_keys)
-            count += await LostSubmissionMonitor(session).recover(keys)
-            if folder is not None:
-                count += await abandoned.save_abandoned(session, keys, folder)
-            return count
+            return count + await _recover_submissions(session, keys, folder)
     raise SignInError(
-        _("Incorrect passphrase."), hint=_("Enter the passphrase that you had before the reset.")
+        _("Incorrect passphrase."),
+        hint=_("Enter the passphrase that you had when you submitted.")
+        if archived
+        else _("Enter the passphrase that you had before the reset."),
     )
+
+
+async def _recover_submissions(session: Session, keys: PersonKeys, folder: Path | None) -> int:
+    """Resend stranded submissions and save abandoned ones. A failure of one step does not skip the other."""
+    count = 0
+    resend_error = None
+    try:
+        count += await LostSubmissionMonitor(session).recover(keys)
+    except ClientError as error:
+        resend_error = error
+    if folder is not None:
+        count += await abandoned.save_abandoned(session, keys, folder)
+    if resend_error is not None:
+        raise resend_error
+    return count

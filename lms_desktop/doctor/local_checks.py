@@ -131,6 +131,8 @@ def _check_quarantine(data_dir: Path) -> list[Finding]:
         len(quarantined),
     ).format(n=len(quarantined), size=format_decimal(size / 1e6))
     fix = _("Delete them once this computer has recovered and they are no longer needed as evidence: {names}")
+    if any(path.match("before-*") for path in quarantined):
+        fix = _("Keep the before-* folders until students have recovered any lost submissions.") + " " + fix
     return [
         Finding(
             "quarantine",

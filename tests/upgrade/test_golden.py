@@ -22,7 +22,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
-from lms_desktop.node.outbox.orphan_reader import read_orphans
+from lms_desktop.node.outbox.orphan_reader import read_orphans, read_submissions
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.deadlines import DAY
@@ -139,6 +139,18 @@ def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_
     cluster = load_cluster_info(data)
     assert cluster is not None
     assert read_orphans(data, cluster)
+
+
+@every_release
+def test_archived_submissions_are_read_once_the_archive_is_updated(release: Path, tmp_path: Path) -> None:
+    """Until then, reading them must not raise, or the node would stop collecting orphans."""
+    unpack(release, tmp_path)
+    data = tmp_path / "A" / "machine"
+    cluster = load_cluster_info(data)
+    assert cluster is not None
+    read_submissions(data, cluster)
+    asyncio.run(upgrade.update_archives(data, lambda _: None))
+    assert read_submissions(data, cluster)
 
 
 @pytest.mark.integration

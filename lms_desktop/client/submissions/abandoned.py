@@ -7,9 +7,11 @@ when. The app therefore only saves the files. The student checks them, and submi
 from collections.abc import Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from lms_desktop.client.audit.rejections import list_own_rejections, report_unsent_work
 from lms_desktop.client.encryption import SUBMISSION, SubmissionContent
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name
@@ -41,7 +43,8 @@ async def list_abandoned(session: Session) -> list[AbandonedSubmission]:
 def list_archived_keys(submissions: Sequence[AbandonedSubmission]) -> list[PersonKeysRow]:
     """Return the distinct wrapped keys that may open the submissions."""
     distinct = dict.fromkeys(raw for submission in submissions for raw in submission.keys)
-    return [decode(PersonKeysRow, raw) for raw in distinct]
+    # The user is signed in, so a deactivation in the archived ledger no longer applies.
+    return [replace(decode(PersonKeysRow, raw), active=True) for raw in distinct]
 
 
 async def list_unverifiable(session: Session) -> list[Envelope]:
@@ -99,19 +102,27 @@ async def save_abandoned(session: Session, keys: PersonKeys, folder: Path) -> in
     out, because they cannot be submitted as files.
 
     Raises:
-        ClientError: One could not be read or written. The others have been saved.
+        ClientError: Some could not be read or written, and `location` has their titles. The others have
+            been saved.
     """
     count = 0
-    errors = []
+    errors: dict[str, ClientError] = {}  # by title
     for submission in await list_abandoned(session):
         try:
             if files := await _open(session, keys, submission):
                 await save_all(files, folder / portable_name(submission.title))
                 count += 1
         except ClientError as error:
-            errors.append(error)
+            errors.setdefault(submission.title, error)
     if errors:
-        raise errors[0]
+        first = next(iter(errors.values()))
+        # The archive also lists work that was submitted elsewhere, whose files this computer never had.
+        hint = (
+            _("Try the computer that you were using.") if isinstance(first, NodeRequestError) else first.hint
+        )
+        if count:
+            hint += " " + _("Check the files in “{folder}”, and submit them again.").format(folder=folder)
+        raise ClientError(first.message, location=", ".join(errors), hint=hint) from first
     return count
 
 

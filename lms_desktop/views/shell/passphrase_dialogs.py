@@ -125,7 +125,9 @@ class RecoverAutosavesDialog(Dialog):
         if not await recover_autosaves(self._session, old_passphrase=self._old.text(), folder=folder):
             raise InvalidInputError(
                 _("There is nothing to recover on this computer."),
-                hint=_("Try the computer that you were using."),
+                hint=_("Try the computer that you were using.")
+                if folder is None
+                else _("Enter the passphrase that you had when you submitted."),
             )
         self.messages.success(
             _("Recovered. Open the page on which you were typing. Files are listed at your next sign-in.")

@@ -70,6 +70,9 @@ async def test_work_whose_signing_key_was_lost_is_reported_and_can_be_submitted_
             lost_passphrase = room.passphrase(invitation.username)
         await submit_file(student, room.assignment, essay)
         await LostSubmissionMonitor(student).run()
+        if event == "reset":  # The archived account ends up revoked and deactivated.
+            await reset(room.instructor, "mia")
+            await people.set_active(room.admin, person=student.person.number, active=False)
 
     teacher = await sign_in(room.school, "omar")
     restored_at = await teacher.now_ms()

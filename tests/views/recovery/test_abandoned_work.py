@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
@@ -44,6 +45,18 @@ def test_student_saves_lost_files_from_settings(
     student.window.shell.context.navigate(Route("settings"))
     student.press("settings.more")
     student.press("settings.recover_autosaves")
+    dialog = student.dialog("recover_autosaves")
+    (restored,) = [person.passphrase for person in school.people if person.username == "mia"]
+    student.type("recover_autosaves.old", restored)
+    student.press("recover_autosaves.ok", settle=False)
+    student.wait_until(lambda: dialog.findChildren(QFileDialog))
+    dialog.findChildren(QFileDialog)[0].reject()
+    student.wait_until(student.find("recover_autosaves.ok").isEnabled)
+
+    student.press("recover_autosaves.ok", settle=False)
+    student.choose_file(folder)
+    student.wait_until(lambda: "Enter the passphrase that you had when" in student.visible_text(dialog))
+
     student.type("recover_autosaves.old", passphrase)
     student.press("recover_autosaves.ok", settle=False)
     student.choose_file(folder)
