@@ -1,5 +1,6 @@
 """Recognising the drive at a backup folder's path."""
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from tests.support.drives import stick as stick
 CLUSTER_ID = bytes(32)
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="uses POSIX mount points")
 def test_empty_mount_point_is_refused_even_if_it_took_the_first_backup(stick: Path, tmp_path: Path) -> None:
     mount_point = tmp_path / "usb"
     unmounted = tmp_path / "unmounted"
