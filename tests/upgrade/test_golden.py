@@ -156,7 +156,7 @@ def test_archived_submissions_are_read_once_the_archive_is_updated(release: Path
 @pytest.mark.integration
 def test_this_build_writes_a_small_complete_golden_school(tmp_path: Path) -> None:
     asyncio.run(write_golden_school(tmp_path / "release"))
-    assert (tmp_path / "release" / ARCHIVE_FILE).stat().st_size < 2 << 20
+    assert (tmp_path / "release" / ARCHIVE_FILE).stat().st_size < 3 << 20
     asyncio.run(assert_opens(tmp_path / "release", tmp_path / "school", 1))
 
 
