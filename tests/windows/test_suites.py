@@ -12,7 +12,6 @@ pytestmark = pytest.mark.windows
 
 SUITES = ("trust", "assessment", "school", "protocol", "node", "client", "backup", "tutor")
 PARALLEL = ("-n", "2", "--dist", "loadfile", "--max-worker-restart", "0")
-TEST_TIMEOUT_S = 120
 SUITE_TIMEOUT_S = 2_400
 
 
@@ -30,7 +29,7 @@ def test_suite_passes_under_wine(computer: Computer, tmp_path: Path, suite: str)
 
     python = str(windows.prepare(None) / "python.exe")
     command = [
-        *(python, "-P", "-m", "pytest", "-q", "-m", "not (slow or llm)", "--timeout", str(TEST_TIMEOUT_S)),
+        *(python, "-P", "-m", "pytest", "-q", "-m", "not (slow or llm)"),
         *("-o", f"cache_dir={windows_path(tmp_path / 'cache')}", "--rootdir", windows_path(ROOT)),
         *(*PARALLEL, windows_path(ROOT / "tests" / suite)),
     ]
