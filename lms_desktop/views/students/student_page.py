@@ -215,6 +215,7 @@ class StudentPage(Page):
             " ".join(replace_tex(thread.text).split()) or thread.error,
             f"{thread.course_title}  ·  {age}",
             trailing=(pill(*status_badge(thread)),),
+            wrap=True,
             on_click=partial(self.context.navigate, route),
         )
 
