@@ -114,9 +114,12 @@ class RecoverAutosavesDialog(Dialog):
 
     async def _ask_for_folder(self) -> Path:
         answer: asyncio.Future[Path] = asyncio.get_running_loop().create_future()
-        dialog = choose_folder(
-            self, _("Choose a folder"), lambda path: answer.done() or answer.set_result(path)
-        )
+
+        def on_chosen(folder: Path) -> None:
+            if not answer.done():
+                answer.set_result(folder)
+
+        dialog = choose_folder(self, _("Choose a folder"), on_chosen)
         dialog.rejected.connect(lambda: answer.cancel())
         return await answer
 
