@@ -95,6 +95,14 @@ def join_texts(*texts: Text) -> Text:
     return translatable(code, **params)
 
 
+def earlier_version_hint() -> Text:
+    """Return the hint for an error that refuses data or a computer of the unpublished versions."""
+    return translatable(
+        "Versions 0.1.0 to 0.3.0 were never published, and this version cannot use their data. The data was "
+        "not changed. To open it, use LMS Desktop built from commit 08595511."
+    )
+
+
 def encode_line(text: Text) -> str:
     """Encode a text as one line of ASCII JSON, for a subprocess to print."""
     return json.dumps(to_builtins(text))
