@@ -9,7 +9,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.wire import Count, Number, Record, Since
+from lms_desktop.wire import Count, Number, Record
 
 UNITS_PER_POINT: Final = 10
 MAX_COMMENT_LENGTH: Final = 2_000
@@ -64,7 +64,7 @@ class Annotation(Record):
     points: Annotated[tuple[Point, ...], Meta(min_length=1, max_length=MAX_POINTS)] = ((0, 0),)
     lines: tuple[LineIndex, LineIndex] = (0, 0)
     text: Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)] = ""
-    script_page: Annotated[Count, Since(2)] = 0
+    script_page: Count = 0
 
     @property
     def needs_text(self) -> bool:

@@ -15,7 +15,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.locales import LocaleTag
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 MAX_COMMENT_LENGTH: Final = 5_000
 MarkComment = Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)]
@@ -32,7 +32,7 @@ class ResponseMark(Record):
 
     points: ItemPoints | None = None
     comment: MarkComment = ""
-    locale: Annotated[LocaleTag, Since(2)] = ""
+    locale: LocaleTag = ""
 
 
 class ResponseResult(Record):

@@ -6,7 +6,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.wire import Count, Number, Record, Since
+from lms_desktop.wire import Count, Number, Record
 
 HUNDRED_PERCENT: Final = 10_000
 MAX_CATEGORIES: Final = 20
@@ -48,7 +48,7 @@ class GradeItemRule(Record):
     item: Number
     category: Count | None = 0
     extra_credit: bool = False
-    term: Annotated[Count | None, Since(2)] = None
+    term: Count | None = None
 
 
 class TermWeight(Record):
@@ -80,11 +80,11 @@ class LatePolicy(Record):
 
     per_day: Percent = 0
     limit: Percent = HUNDRED_PERCENT
-    zone: Annotated[str, Meta(max_length=64), Since(2)] = ""
-    excuses_granted_time: Annotated[bool, Since(2)] = False
-    skipped_weekdays: Annotated[tuple[Weekday, ...], Meta(max_length=7), Since(2)] = ()
-    holidays: Annotated[tuple[Holiday, ...], Meta(max_length=MAX_HOLIDAYS), Since(2)] = ()
-    skips_school_holidays: Annotated[bool, Since(3)] = False
+    zone: Annotated[str, Meta(max_length=64)] = ""
+    excuses_granted_time: bool = False
+    skipped_weekdays: Annotated[tuple[Weekday, ...], Meta(max_length=7)] = ()
+    holidays: Annotated[tuple[Holiday, ...], Meta(max_length=MAX_HOLIDAYS)] = ()
+    skips_school_holidays: bool = False
 
     def including(self, school_holidays: tuple[Holiday, ...]) -> "LatePolicy":
         """Return the policy by which days are counted in a course whose years have these holidays."""
@@ -140,10 +140,10 @@ class GradingScheme(Record):
     late: LatePolicy = LatePolicy()
     missing_as_zero: bool = False
     scale: Annotated[tuple[ScaleStep, ...], Meta(max_length=MAX_SCALE_STEPS)] = ()
-    weighted_by_term: Annotated[bool, Since(2)] = False
-    term_weights: Annotated[tuple[TermWeight, ...], Meta(max_length=MAX_TERM_WEIGHTS), Since(2)] = ()
-    pass_mark: Annotated[Percent | None, Since(3)] = None
-    equal_terms: Annotated[bool, Since(3)] = False
+    weighted_by_term: bool = False
+    term_weights: Annotated[tuple[TermWeight, ...], Meta(max_length=MAX_TERM_WEIGHTS)] = ()
+    pass_mark: Percent | None = None
+    equal_terms: bool = False
 
     def __post_init__(self) -> None:
         if any((rule.category or 0) >= len(self.categories) for rule in self.rules):

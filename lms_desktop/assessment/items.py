@@ -39,7 +39,7 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.wire import Count, Int64, Record, Since, WireError, decode, encode
+from lms_desktop.wire import Count, Int64, Record, WireError, decode, encode
 
 MAX_ITEM_BYTES: Final = 20_000_000
 
@@ -131,9 +131,9 @@ class QuizItem(Record):
     correct_feedback: Markdown = ""
     incorrect_feedback: Markdown = ""
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
-    hints: Annotated[tuple[PracticeHint, ...], PARTS, Since(2)] = ()
-    skills: Annotated[tuple[Line, ...], PARTS, Since(2)] = ()
-    attribution: Annotated[Markdown, Since(2)] = ""
+    hints: Annotated[tuple[PracticeHint, ...], PARTS] = ()
+    skills: Annotated[tuple[Line, ...], PARTS] = ()
+    attribution: Markdown = ""
 
     @property
     def title(self) -> str:

@@ -6,7 +6,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.locales import DECIMAL_COMMA, Locale, LocaleTag, get_locale
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 MAX_TEXT_LENGTH: Final = 100_000
 MAX_PARTS: Final = 100
@@ -69,11 +69,11 @@ class AnswerField(Record):
     variables: Annotated[tuple[Line, ...], Meta(max_length=500)] = ()
     form: AlgebraicForm = "any"
     is_percentage: bool = False
-    units: Annotated[tuple[Line, ...], PARTS, Since(2)] = ()
-    percent_is_hundredths: Annotated[bool, Since(2)] = False
-    significant_figures: Annotated[Count, Since(2)] = 0
-    simplified: Annotated[bool, Since(2)] = False
-    number_form: Annotated[NumberForm, Since(3)] = "any"
+    units: Annotated[tuple[Line, ...], PARTS] = ()
+    percent_is_hundredths: bool = False
+    significant_figures: Count = 0
+    simplified: bool = False
+    number_form: NumberForm = "any"
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:
@@ -90,7 +90,7 @@ class ItemPrompt(Record):
     points: ItemPoints
     fields: Annotated[tuple[AnswerField, ...], PARTS]
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
-    attribution: Annotated[Markdown, Since(2)] = ""
+    attribution: Markdown = ""
 
     def as_asked(self) -> Self:
         """Return a copy without the settings for reading units and percent signs.
@@ -129,7 +129,7 @@ class Response(Record):
     values: Annotated[tuple[Annotated[str, Meta(max_length=MAX_ESSAY_LENGTH)], ...], PARTS] = ()
     files: Annotated[tuple[ResponseFile, ...], Meta(max_length=MAX_RESPONSE_FILES)] = ()
     decimal_comma: bool = False
-    locale: Annotated[LocaleTag, Since(2)] = ""
+    locale: LocaleTag = ""
 
     @property
     def number_locale(self) -> Locale:

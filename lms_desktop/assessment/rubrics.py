@@ -13,7 +13,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
-from lms_desktop.wire import Record, Since, encode
+from lms_desktop.wire import Record, encode
 
 MAX_CRITERIA = 30
 MAX_ITEMS = 20
@@ -66,7 +66,7 @@ class Criterion(Record):
     kind: CriterionKind
     points: Annotated[int, Meta(ge=0)]
     items: Annotated[tuple[RubricItem, ...], Meta(max_length=MAX_ITEMS)] = ()
-    scale: Annotated[PointScale, Since(2)] = UNSCALED
+    scale: PointScale = UNSCALED
 
     def keeping_share(self, earlier: "Criterion") -> "Criterion":
         """Adjust this edited version of `earlier` so that existing scores keep their percentage.
@@ -124,7 +124,7 @@ class RubricSelection(Record):
     points: int | None = None
     comment: RubricText = ""
     automatic: bool = False
-    scale: Annotated[PointScale, Since(2)] = UNSCALED
+    scale: PointScale = UNSCALED
 
     def chosen_items(self, criterion: Criterion) -> list[RubricItem]:
         """Return the chosen items that still exist."""

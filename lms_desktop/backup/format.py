@@ -140,7 +140,6 @@ class BackupIndex(SignedRecord):
 class LargeBackupIndex(BackupIndex):
     """The index of format 3. Releases before 0.3.0 cannot read it."""
 
-    SINCE = 3
     TAG = domain_tag("large-backup")
     MAX_BYTES = MAX_LARGE_INDEX_BYTES - 1024  # leaves room for the first line
 

@@ -47,8 +47,6 @@ class ArchivedChunk(Record):
 class ArchivePart(Record):
     """The content of a part. A file's chunks may be in several parts."""
 
-    SINCE = 3
-
     chunks: Annotated[tuple[ArchivedChunk, ...], Meta(max_length=MAX_CHUNKS_PER_PART)]
 
 

@@ -6,7 +6,7 @@ from datetime import date
 
 from msgspec.structs import replace
 
-from lms_desktop.cli.reporting import CommandReport, parse_arguments, show_progress
+from lms_desktop.cli.reporting import CommandReport, parse_arguments
 from lms_desktop.cli.signed_in import add_command, run_signed_in
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
 from lms_desktop.client.courses.years import (
@@ -14,14 +14,12 @@ from lms_desktop.client.courses.years import (
     find_year,
     load_years,
     match_year,
-    needs_year_setup,
     save_calendar,
     terms_of,
     years_named_by,
 )
 from lms_desktop.client.gradebook.explanation import format_holiday
 from lms_desktop.client.gradebook.settings import parse_holidays
-from lms_desktop.client.gradebook.year_setup import confirm_years, describe_setup, preview_years
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -67,7 +65,7 @@ async def _show(session: Session, _options: argparse.Namespace) -> CommandReport
         lines.append(describe_year(year))
         lines += [f"  {term.name}: {term.first_day} – {term.last_day}" for term in terms]
         lines += ["  " + _("Holiday: {days}").format(days=days) for days in holidays]
-    needs_confirmation = await needs_year_setup(session)
+    needs_confirmation = False
     if needs_confirmation:
         lines.append(_("The years have not been confirmed. Run “lms-desktop calendar confirm --dry-run”."))
     result = {"years": years, "needs_confirmation": needs_confirmation}
@@ -79,20 +77,7 @@ def _as_json(period: SchoolYear | SchoolTerm) -> dict[str, object]:
 
 
 async def _confirm(session: Session, options: argparse.Namespace) -> CommandReport:
-    if not await needs_year_setup(session):
-        return CommandReport({"years": []}, [_("There are no school years to confirm.")])
-    setup = await preview_years(session, show_progress)
-    if not options.dry_run:
-        await confirm_years(session, setup, show_progress)
-    years = [
-        {
-            **_as_json(year),
-            "finished": year.finished,
-            "courses": [row.title for row in setup.courses[year.name]],
-        }
-        for year in setup.years
-    ]
-    return CommandReport({"years": years}, describe_setup(setup))
+    return CommandReport({"years": []}, [_("There are no school years to confirm.")])
 
 
 async def _save_term(session: Session, options: argparse.Namespace) -> CommandReport:

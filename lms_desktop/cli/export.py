@@ -16,7 +16,6 @@ from lms_desktop.client.gradebook.false_zeros import describe_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.attendance.attendance import LessonChange
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -93,7 +92,6 @@ async def _export_attendance(session: Session, options: argparse.Namespace) -> C
     if options.first_day > options.last_day:
         raise InvalidInputError(_("--first-day must not be after --last-day."))
     course = await find_taught_course(session, options.course)
-    await session.require_supported(LessonChange)
     register = await load_register(
         session, course=course.course, first=options.first_day, last=options.last_day
     )

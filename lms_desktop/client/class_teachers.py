@@ -100,7 +100,7 @@ async def rename_class_page(session: Session, *, cohort: int, title: str) -> Non
 
 async def is_records_keeper(session: Session) -> bool:
     """Return whether the user is the records keeper."""
-    if session.person.role is Role.STUDENT or not session.supports(RecordsKeeperSet):
+    if session.person.role is Role.STUDENT:
         return False
     return any(row.person == session.person.number for row in await session.query(get_records_keeper))
 
@@ -137,7 +137,6 @@ async def set_records_keeper(
 
 async def _prepare(session: Session) -> None:
     """Fail before the first of several commands if a later one would be refused."""
-    await session.require_supported(ClassTeachersSet)
     if session.person.role is not Role.ADMINISTRATOR:
         raise InvalidInputError(Outcome.NOT_ADMINISTRATOR.message)
     await settle_outbox(session)

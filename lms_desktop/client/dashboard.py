@@ -18,7 +18,6 @@ from lms_desktop.client.people.access import needs_restore_notice
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.statuses import load_to_do, open_grades
 from lms_desktop.client.submissions.claims import had_disaster_recovery
-from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.key_holders import CourseKeyRow, list_unsettled_course_keys
@@ -28,7 +27,7 @@ from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
 from lms_desktop.school.people.people import list_people, list_signing_keys_of
-from lms_desktop.school.people.recovery_kit import KitRegister, get_kit
+from lms_desktop.school.people.recovery_kit import get_kit
 from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
@@ -186,7 +185,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         unread_materials=materials,
         announcements=announcements,
         colours=_colours(courses),
-        attendance_courses=classes if session.supports(LessonChange) else (),
+        attendance_courses=(classes),
         has_students=any(row.teaches and row.students and not row.archived for row in courses),
         has_courses=any(row.teaches and not (row.archived or row.is_class_page) for row in courses),
     )
@@ -229,8 +228,6 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
 async def load_access_overview(session: Session) -> AccessOverview:
     """Load the state of the course keys and the recovery kit."""
     was_restored = await needs_restore_notice(session)
-    if not session.supports(KitRegister):  # The node may be too old for the next queries.
-        return AccessOverview(was_restored=was_restored)
     courses = await session.query(list_unsettled_course_keys)
     (kit,) = await session.query(get_kit)
     return AccessOverview(
@@ -246,8 +243,6 @@ async def _load_missing(
 ) -> list[SubmissionStatusRow]:
     user_id = session.person.number
     rows = await session.query(list_missing_submissions, user_id, now, accommodations)
-    if session.rules_version < 3:  # The node may be too old for the next query.
-        return rows
     graded = await session.query(list_graded_without_submission, user_id, now, accommodations)
     still_missing = [row for row in await open_grades(session, graded) if row.status_at(now).is_missing]
     return sorted([*rows, *still_missing], key=lambda row: row.due)

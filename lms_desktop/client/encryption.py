@@ -80,7 +80,6 @@ from lms_desktop.wire import (
     InvalidDataError,
     Number,
     Record,
-    Since,
     WireError,
     decode,
     encode,
@@ -173,7 +172,7 @@ class GradeContent(ItemPlaintext):
     returned: FeedbackFiles | None = None
     rubric: RubricAssessment | None = None
     scale: PointScale = UNSCALED
-    script: Annotated[Count, Since(2)] = 0
+    script: Count = 0
 
     def at_scale(self, scale: PointScale) -> "GradeContent":
         """Convert a stored grade to the points of an assignment that now has `scale`."""
@@ -211,7 +210,7 @@ class GradeContent(ItemPlaintext):
         Version 1 leaves out the `script` field, to match release 0.1.0, which the school may still be
         running.
         """
-        return self.padding_size if rules_version >= 2 else self.padding_size - _SCRIPT_FIELD_BYTES
+        return self.padding_size
 
 
 class OverrideContent(ItemPlaintext):
@@ -268,10 +267,7 @@ class ExchangeContent(ItemPlaintext):
 
         Version 1 keeps the padding of release 0.1.0, which the school may still be running.
         """
-        if rules_version >= 2:
-            return self.padding_size
-        question = _round_up(len(self.ask), QUESTION_PADDING_STEP)
-        return question + _round_up(len(self.answer), ANSWER_PADDING_STEP) + RECORD_OVERHEAD
+        return self.padding_size
 
 
 def _round_up(size: int, step: int) -> int:
@@ -289,7 +285,7 @@ class QuestionContent(ItemPlaintext):
 
     text: str
     pages: Annotated[tuple[Citation, ...], Meta(max_length=limits.MAX_CITATIONS)]
-    quiz_item: Annotated[Count | None, Since(2)] = None
+    quiz_item: Count | None = None
 
 
 class PostContent(QuestionContent):

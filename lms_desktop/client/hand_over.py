@@ -30,7 +30,6 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.key_holders import (
     MAX_RECOVERED_KEYS,
     CourseRepairKeys,
-    CourseRotateKey,
     StaffAccessRow,
     list_group_ids,
     list_staff_access,
@@ -192,8 +191,6 @@ async def _build_change(
     staff: Sequence[StaffAccessRow],
     recovery: RecoveryKey | None,
 ) -> CourseSetStaff:
-    if not session.supports(CourseRotateKey):  # Earlier rules cannot keep a member without the key.
-        staff = [member for member in staff if member.holds_key]
     if not any(member.holds_key and not member.group for member in staff):
         raise InvalidInputError(
             _("No instructor can open this course."),

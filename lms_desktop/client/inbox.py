@@ -20,7 +20,6 @@ from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.courses.years import needs_year_setup
 from lms_desktop.client.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
@@ -46,8 +45,6 @@ from lms_desktop.school.discussions.listing import (
     list_topic_reviews,
     list_unread_topic_replies,
 )
-from lms_desktop.school.discussions.posts import TopicPost
-from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.gradebook.grade_transfers import list_open_offers
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests
@@ -60,7 +57,7 @@ from lms_desktop.school.people.recovery_kit import (
     list_kit_events,
 )
 from lms_desktop.school.revisions import list_edit_conflicts
-from lms_desktop.school.submissions.partners import UnconfirmedPartnersRow, list_unconfirmed_partners
+from lms_desktop.school.submissions.partners import list_unconfirmed_partners
 from lms_desktop.school.submissions.receipt_verification import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -515,8 +512,6 @@ async def _question_items(session: Session) -> list[InboxItem]:
 
 async def _topic_reply_items(session: Session) -> list[InboxItem]:
     """Return an item per topic with unread replies to the student. It opens the oldest of them."""
-    if not session.supports(TopicPost):
-        return []
     rows = await session.query(list_unread_topic_replies, session.person.number)
     items = []
     for assignment, replies in group_replies(rows).items():
@@ -538,8 +533,6 @@ async def _topic_reply_items(session: Session) -> list[InboxItem]:
 
 async def _topic_review_items(session: Session) -> list[InboxItem]:
     """Return an item per topic with reported posts, and one per topic with posts to approve."""
-    if not session.supports(TopicPost):
-        return []
     items = []
     for row in await session.query(list_topic_reviews, session.person.number):
         reported = ngettext("{n} reported post: “{title}”", "{n} reported posts: “{title}”", row.reported)
@@ -648,8 +641,6 @@ async def _claim_items(session: Session, accommodations: Accommodations) -> list
 
 async def _partner_items(session: Session) -> list[InboxItem]:
     """Return an item per assignment with partners to confirm. They can be named after the work is graded."""
-    if not session.supports(UnconfirmedPartnersRow):
-        return []
     return [
         InboxItem(
             InboxKind.PARTNER,
@@ -727,8 +718,6 @@ async def _grade_conflict_items(session: Session) -> list[InboxItem]:
 
 async def _recovery_kit_items(session: Session) -> list[InboxItem]:
     """Tell all staff about the recovery kit's use, so that nobody takes over the school unnoticed."""
-    if not session.supports(KitRegister):
-        return []
     titles = {
         KitRegister.KIND: _("{name} registered the recovery kit"),
         KitRevoke.KIND: _("{name} revoked the recovery kit"),
@@ -745,9 +734,6 @@ async def _recovery_kit_items(session: Session) -> list[InboxItem]:
 
 async def _administrator_items(session: Session) -> list[InboxItem]:
     items = []
-    if session.supports(CalendarSave) and await needs_year_setup(session):
-        kind = InboxKind.YEAR_SETUP
-        items.append(InboxItem(kind, kind, _("Confirm the school's years"), _("School calendar")))
     cluster = await load_overview(session, include_tutors=False)
     if cluster.status.alarm_text:
         subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")

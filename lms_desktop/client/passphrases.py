@@ -51,7 +51,6 @@ async def prepare_change(session: Session, *, current: str) -> PreparedChange:
         InvalidInputError: The passphrase has been changed too often since the last reset, or the user has
             lost changes, which only the key that signed them can restore.
     """
-    await session.require_supported(PassphraseChange)
     if await count_lost_changes(session):
         raise InvalidInputError(
             _("Some of your changes were lost when the school was recovered."),

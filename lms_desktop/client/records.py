@@ -244,8 +244,6 @@ async def _autosave_secret(session: Session, course: int, stable_id: int) -> byt
     if not stable_id:
         return None
     await session.refresh_settings()
-    if session.rules_version < 2:
-        return None
     queued = {derive_record_id(*item.key) for item in await session.pending() if item.kind == DraftSave.KIND}
     rows = [row for row in await session.query(list_drafts, course) if row.stable_id == stable_id]
     if not rows:

@@ -12,12 +12,11 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import MemberRow
-from lms_desktop.school.encrypted_items import DEFERRED_KEYS_SINCE
 
 
 def can_defer_keys(session: Session) -> bool:
     """Return whether the school's rules version allows releases to students who have never signed in."""
-    return session.rules_version >= DEFERRED_KEYS_SINCE
+    return True
 
 
 def member_recipient(session: Session, member: MemberRow) -> Recipient | None:

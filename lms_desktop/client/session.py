@@ -48,19 +48,18 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.courses import CourseRow
-from lms_desktop.school.machines.lifecycle import DEFAULT_IDLE_MINUTES, SchoolEdit, Void, get_school
+from lms_desktop.school.machines.lifecycle import DEFAULT_IDLE_MINUTES, Void, get_school
 from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
 from lms_desktop.school.people.people import Role as Role
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import Command, CommandError, derive_record_id
-from lms_desktop.school.years import CourseScope
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import added_fields, encode, required_version
+from lms_desktop.wire import encode, required_version
 
 T = TypeVar("T")
 
@@ -407,8 +406,6 @@ class Session:
         """
         if self._is_access_check_due:
             await self.check_access()
-        if "scope" in kwargs and not self.supports(CourseScope):
-            del kwargs["scope"]
         rows = await self.link.query(query, *args, **kwargs)
         self.course_locales.update((row.course, row.locale) for row in rows if isinstance(row, CourseRow))
         return rows
@@ -420,7 +417,7 @@ class Session:
     @property
     def supports_locales(self) -> bool:
         """Whether the school's rules let it and its courses have a language and region."""
-        return self.rules_version >= added_fields(SchoolEdit)["locale"].version
+        return True
 
     def _set_school_locale(self, locale: Locale) -> None:
         self.school_locale: Locale = locale

@@ -17,8 +17,6 @@ from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 class OpenedStatusRow(SubmissionStatusRow, kw_only=True):
     """A status row whose grades have been decrypted. It is never stored or sent."""
 
-    SINCE = 3
-
     released_result: GradeResult
     draft_result: GradeResult
 

@@ -9,12 +9,10 @@ from lms_desktop.node.blobs.reconciler import Allowance, RequiredBlobs
 from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.peers import RequestChunk
 from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
 from lms_desktop.school.grading.offline import grading_file_sizes
 from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
 from lms_desktop.school.records import linked_blob_manifests, linked_blob_sizes
-from lms_desktop.school.rules import active_rules_version
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests, encrypted_blob_sizes
 from lms_desktop.trust.item_encryption import encrypted_size
 
@@ -68,7 +66,7 @@ class BlobPolicy:
 
     def has_referrals(self) -> bool:
         """Return whether the school's rules version lets a node redirect a chunk request to other peers."""
-        return active_rules_version(self._db) >= RequestChunk.SINCE
+        return True
 
     def is_settled(self) -> bool:
         """Return whether the cluster has a leader, and this machine is neither behind nor recovering."""

@@ -9,7 +9,6 @@ from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_
-from lms_desktop.wire import values_since
 
 
 class Capability(Flag):
@@ -55,7 +54,6 @@ class _AlarmSpec(NamedTuple):
     self_healing: bool = False
 
 
-@values_since(SNAPSHOTS_LARGE=2)
 class Alarm(Enum):
     """Every alarm that a node can raise. A member's value is its wire name."""
 

@@ -72,8 +72,6 @@ class SignIn(Request[bytes]):
 class PutPiece(Request[None]):
     """Send a piece of a chunk. The last piece follows the others in a `PutChunk`, which stores them all."""
 
-    SINCE = 2
-
     digest: Hash
     index: PieceIndex
     data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]
@@ -82,8 +80,6 @@ class PutPiece(Request[None]):
 class ChunkPiece(Record):
     """A piece of a chunk. `remaining` counts the pieces after it."""
 
-    SINCE = 2
-
     data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]
     remaining: PieceIndex
 
@@ -91,16 +87,12 @@ class ChunkPiece(Record):
 class FetchPiece(Request[ChunkPiece]):
     """Download one piece of a file's chunk. Unlike `FetchChunk`, this shows progress on a slow link."""
 
-    SINCE = 2
-
     digest: Hash
     index: PieceIndex
 
 
 class ReplyPiece(Record, tag=True):
     """An event with the next bytes of the encoded `rpc.Reply` to call `number`."""
-
-    SINCE = 2
 
     number: Count
     data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]

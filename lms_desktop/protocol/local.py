@@ -32,7 +32,7 @@ from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageTe
 from lms_desktop.trust.envelope import SignedAttestation
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, Since, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
 
 R = TypeVar("R")
 
@@ -77,8 +77,6 @@ class AdminRequest(Request[None]):
 
 class StaffRequest(AdminRequest):
     """Base class of the signed requests that an instructor may send too."""
-
-    SINCE = 3
 
 
 class RunAdminRequest(Request[None]):
@@ -607,7 +605,7 @@ class SubmitBatch(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_
         tuple[tuple[bytes, Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]], ...],
         Meta(max_length=MAX_BATCH_COMMANDS),
     ]
-    manifests: Annotated[tuple[Hash | None, ...], Meta(max_length=MAX_BATCH_COMMANDS), Since(2)] = ()
+    manifests: Annotated[tuple[Hash | None, ...], Meta(max_length=MAX_BATCH_COMMANDS)] = ()
 
 
 class Drop(Request[OutboxItem]):
@@ -676,8 +674,6 @@ class AbandonedSubmission(Extensible):
         keys: The student's newest wrapped keys in that archive, each an encoded `PersonKeysRow`.
     """
 
-    SINCE = 3
-
     envelope: bytes
     course: Number
     title: str
@@ -686,8 +682,6 @@ class AbandonedSubmission(Extensible):
 
 class GetAbandonedSubmission(Request[AbandonedSubmission | None]):
     """Get one of a student's lost submissions that were not resent, oldest first. Nil after the last."""
-
-    SINCE = 3
 
     student: Number
     offset: Count
@@ -743,8 +737,6 @@ class FetchChunk(Request[bytes]):
 class GetChunkProgress(Request[Count]):
     """Get the bytes that have arrived for a `FetchChunk`, or 0 if that chunk is not being downloaded."""
 
-    SINCE = 2
-
     digest: Hash
 
 
@@ -791,7 +783,7 @@ class TutorState(Extensible):
     active: int = 0
     memory: int = 0
     speed: int = 0
-    device: Annotated[str, Since(2)] = ""
+    device: str = ""
 
     @property
     def can_ask(self) -> bool:
@@ -840,7 +832,7 @@ class ModelState(Extensible):
     done: int = 0
     total: int = 0
     error: Text = ""
-    converting: Annotated[bool, Since(2)] = False
+    converting: bool = False
 
 
 class GetModelState(Request[ModelState]):
@@ -928,7 +920,7 @@ class CompletedBackup(Extensible):
     name: str
     contents: BackupContents
     new_bytes: int
-    is_on_own_disk: Annotated[bool, Since(3)] = False
+    is_on_own_disk: bool = False
 
 
 class BackupProgress(Extensible):
@@ -971,7 +963,7 @@ class BackupState(Extensible):
     check_result: Text
     last: SchoolBackup | None
     overdue: bool
-    is_drive_unknown: Annotated[bool, Since(3)] = False
+    is_drive_unknown: bool = False
 
 
 class GetBackupState(Request[BackupState]):
@@ -1009,8 +1001,6 @@ class StartBackup(AdminRequest):
 
 class BackUpToNewDrive(AdminRequest):
     """Start a backup now, and recognise the drive at the backup folder's path from now on."""
-
-    SINCE = 3
 
 
 class RelayBackup(StaffRequest):
@@ -1100,8 +1090,8 @@ class RestoredState(Extensible):
     machine_key: bytes | None
     people: msgspec.Raw
     proofs: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
-    kit: Annotated[int | None, Since(3)] = None
-    kit_proof: Annotated[bytes, Since(3)] = b""
+    kit: int | None = None
+    kit_proof: bytes = b""
 
 
 class GetRestoredState(Request[RestoredState]):

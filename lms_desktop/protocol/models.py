@@ -10,7 +10,7 @@ from msgspec import Meta
 
 from lms_desktop.errors import Text, Translatable
 from lms_desktop.i18n import N_
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 
 MAX_SOURCE_LENGTH: Final = 300
 ModelSource = Annotated[str, Meta(max_length=MAX_SOURCE_LENGTH)]
@@ -73,7 +73,7 @@ class ModelProgress(Record, tag=True):
 
     done: int
     total: int
-    converting: Annotated[bool, Since(2)] = False
+    converting: bool = False
 
 
 class ModelJobFailed(Record, tag=True):

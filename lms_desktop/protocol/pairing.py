@@ -41,14 +41,10 @@ class ClaimPairing(Request[bytes]):
 class RecordDeviceUse(Request[None]):
     """Note that the browsers with these public keys are connected. The gateway sends it to its own node."""
 
-    SINCE = 2
-
     devices: Annotated[tuple[Hash, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class GetDeviceUse(Request[Count | None]):
     """Get when a browser was last connected, in Unix ms, or nil if unknown. Relayed like `OfferPairing`."""
-
-    SINCE = 2
 
     device: Hash

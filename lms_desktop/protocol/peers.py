@@ -132,8 +132,6 @@ class MessagePart(Record, tag=1):
         header: The message's header frame in the first part, and empty in the others.
     """
 
-    SINCE = 2
-
     number: Number
     key: Count
     size: Annotated[int, Meta(ge=1, le=MAX_MESSAGE_BYTES)]
@@ -148,8 +146,6 @@ class MessagePart(Record, tag=1):
 
 class PartAck(Record, tag=2):
     """Acknowledges the parts up to `number`. `unwanted` is a call whose reply is no longer awaited, or 0."""
-
-    SINCE = 2
 
     number: Number
     unwanted: Count
@@ -541,15 +537,11 @@ class GetChunk(Request[bytes | None]):
 class ChunkReferral(Record, tag=True):
     """Machines that have the chunk or are downloading it. The caller should prefer a nearby one."""
 
-    SINCE = 2
-
     machines: Annotated[tuple[Number, ...], Meta(max_length=MAX_REFERRALS)]
 
 
 class ChunkPending(Record, tag=True):
     """The responder is still downloading the chunk, and has `done` bytes. The caller asks again."""
-
-    SINCE = 2
 
     done: Count
 
@@ -562,8 +554,6 @@ class RequestChunk(Request[bytes | ChunkReferral | ChunkPending | None]):
         is_reachable: The caller accepts connections, so others may be referred to it.
     """
 
-    SINCE = 2
-
     digest: Hash
     is_direct: bool
     is_reachable: bool
@@ -571,8 +561,6 @@ class RequestChunk(Request[bytes | ChunkReferral | ChunkPending | None]):
 
 class ProbeSpeed(Request[Annotated[bytes, Meta(max_length=PROBE_BYTES)]]):
     """Get `size` zero bytes, to measure the link."""
-
-    SINCE = 2
 
     size: Annotated[int, Meta(ge=0, le=PROBE_BYTES)]
 
@@ -739,8 +727,6 @@ class GetDocumentStatuses(Request[DocumentStatuses]):
 
 class GetVectors(Request[VectorBatch | None]):
     """Get published passages' vectors from a storage node or GPU host, or nil if it cannot supply them."""
-
-    SINCE = 3
 
     query: VectorQuery
 

@@ -30,7 +30,7 @@ from lms_desktop.trust.tutor_messages import (
     QuotedPassage,
     StudyTask,
 )
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record, Since
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record
 
 MAX_FRAME_BYTES = 1 << 20
 MAX_VECTOR_HASHES = 32
@@ -106,7 +106,7 @@ class Document(Record):
     files: Annotated[tuple[DocumentFile, ...], Meta(max_length=MAX_FILES)] = ()
     skipped: Annotated[tuple[str, ...], Meta(max_length=MAX_FILES)] = ()
     section: str = ""
-    script: Annotated[str, Since(2)] = ""
+    script: str = ""
 
 
 class IndexCourse(TutorMessage):
@@ -168,9 +168,9 @@ class AuthorisedQuestion(TutorMessage):
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
     published: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None = None
-    checking: Annotated[CheckingLevel, Since(2)] = CheckingLevel.FULL
-    will_wait: Annotated[bool, Since(2)] = False
-    locale: Annotated[str, Since(2)] = ""
+    checking: CheckingLevel = CheckingLevel.FULL
+    will_wait: bool = False
+    locale: str = ""
 
 
 class Cancel(TutorMessage):
@@ -195,8 +195,6 @@ class SafetyCheck(TutorMessage):
 class VectorQuery(Record):
     """Names passages of a course by their hashes. `encoder` is the encoder version that the caller uses."""
 
-    SINCE = 3
-
     course: int
     encoder: Annotated[str, Meta(max_length=128)]
     hashes: Annotated[tuple[Hash, ...], Meta(max_length=MAX_VECTOR_HASHES)]
@@ -210,8 +208,6 @@ class VectorBatch(Record):
         is_pending: The source is still indexing the course, and may have the other passages later.
     """
 
-    SINCE = 3
-
     matrices: Annotated[tuple[tuple[Hash, bytes], ...], Meta(max_length=MAX_VECTOR_HASHES)]
     is_pending: bool
 
@@ -219,16 +215,12 @@ class VectorBatch(Record):
 class ReadVectors(TutorMessage):
     """Read vectors for another machine; answered by `VectorsRead` with the same number."""
 
-    SINCE = 3
-
     number: int
     query: VectorQuery
 
 
 class VectorsFetched(TutorMessage):
     """The response to `FetchVectors`, from machine `source`. `batch` is nil if no source is available."""
-
-    SINCE = 3
 
     number: int
     source: int
@@ -254,7 +246,7 @@ class Ready(TutorMessage):
     engine: str
     model: str
     notes: Text
-    device: Annotated[str, Since(2)] = ""
+    device: str = ""
 
 
 class Pong(TutorMessage):
@@ -335,7 +327,7 @@ class WorkerState(Record):
     speed: int
     courses: Annotated[tuple[IndexProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     message: Text
-    device: Annotated[str, Since(2)] = ""
+    device: str = ""
 
 
 class QuestionQueued(TutorMessage):
@@ -445,9 +437,9 @@ class AnswerFinished(TutorMessage):
     engine: str
     text: str
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
-    work_check: Annotated[Text, Since(2)] = ""
-    checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES), Since(3)] = ()
-    missing_words: Annotated[MissingWords, Since(3)] = ()
+    work_check: Text = ""
+    checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
+    missing_words: MissingWords = ()
 
 
 class AnswerFailed(TutorMessage):
@@ -517,8 +509,6 @@ class SafetyResult(TutorMessage):
 class FetchVectors(TutorMessage):
     """Fetch vectors from a machine that is not `rejected`. It replaces any earlier request."""
 
-    SINCE = 3
-
     number: int
     query: VectorQuery
     rejected: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
@@ -526,8 +516,6 @@ class FetchVectors(TutorMessage):
 
 class VectorsRead(TutorMessage):
     """The response to `ReadVectors`. `batch` is nil if the worker has another encoder version."""
-
-    SINCE = 3
 
     number: int
     batch: VectorBatch | None

@@ -22,7 +22,6 @@ class CopyLinks(RecordContent):
         versions=1,
         max_slots=limits.MAX_PLAN_ENTRIES,
         allows_archived=True,
-        since=2,
     )
 
     courses: Numbers

@@ -19,7 +19,6 @@ from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
     EraseFunction,
-    active_rules_version,
     column_eraser,
     execute_for_entries,
     insert,
@@ -85,10 +84,8 @@ class WrappedKey(Record):
 DEFERRED_KEY: Final = WrappedKey(limits.MAX_NUMBER, b"\x01")
 """Takes the place of the wrapped key of a student who has never signed in, or is reset or deactivated.
 
-It contains no secret. Its generation is one that nobody reaches, so earlier rules versions reject it.
+It contains no secret. Its generation is one that nobody reaches.
 """
-DEFERRED_KEYS_SINCE: Final = 3
-"""The rules version that introduced `DEFERRED_KEY`."""
 NO_KEYS: Final = 0
 """A person's key generation before their first sign-in."""
 
@@ -183,7 +180,7 @@ def validate_student_wrapped_key(
         may_defer: Also accept `DEFERRED_KEY`. The student may have keys by now, because they can sign in
             while the command is queued.
     """
-    if may_defer and wrapped_key.is_deferred and active_rules_version(db) >= DEFERRED_KEYS_SINCE:
+    if may_defer and wrapped_key.is_deferred:
         return
     row = db.execute("SELECT key FROM school_people WHERE person = ?", (student,)).fetchone()
     require(row is not None and wrapped_key.key <= row[0], Outcome.WRONG_KEY)

@@ -22,7 +22,7 @@ class ImportHistory(RecordContent):
     """
 
     TYPE = "import-history"
-    POLICY = RecordPolicy(N_("List of imported items"), Changes.MATERIALS, versions=1, audited=False, since=2)
+    POLICY = RecordPolicy(N_("List of imported items"), Changes.MATERIALS, versions=1, audited=False)
     OUTLIVES_AUTHOR = True
 
     keys: Annotated[tuple[Count, ...], length_range(0, MAX_IMPORTED_KEYS)]

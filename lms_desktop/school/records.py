@@ -82,7 +82,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.year_archives import archive_year_sql
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800
@@ -289,8 +289,8 @@ class RecordSave(Command):
     linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
     linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
     edited_at: Timestamp | None = None
-    embargo: Annotated[Number | None, Since(2)] = None
-    parts: Annotated[tuple[Number, ...], length_range(0, MAX_RECORD_PARTS), Since(2)] = ()
+    embargo: Number | None = None
+    parts: Annotated[tuple[Number, ...], length_range(0, MAX_RECORD_PARTS)] = ()
 
     @property
     def address(self) -> RecordAddress:
@@ -327,7 +327,7 @@ class RecordShare(Command):
 
     course: Number
     keys: Annotated[tuple[SharedKey, ...], length_range(1, MAX_RECORDS_PER_COMMAND)]
-    requires: Annotated[tuple[Number, ...], length_range(0, MAX_SHARE_REQUIREMENTS), Since(2)] = ()
+    requires: Annotated[tuple[Number, ...], length_range(0, MAX_SHARE_REQUIREMENTS)] = ()
 
 
 class RecordDelete(Command):
@@ -510,7 +510,7 @@ def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, 
 
 
 def _require_writable_course(db: Database, kind: type[RecordContent], address: RecordAddress) -> None:
-    if kind.OUTLIVES_COURSE and active_rules_version(db) >= 3:
+    if kind.OUTLIVES_COURSE:
         return
     if kind.POLICY.readers is Readers.OTHER_COURSE:
         require_active_course(db, kind.allowed_reading_course(db, address))
@@ -725,7 +725,7 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
     return RuleResult(effects, changes, course=command.course, count=len({item for item, _to in effects}))
 
 
-@rule(RecordSeen, 304, N_("{who} tried to mark a record as read."), N_("{who} read a record."), since=2)
+@rule(RecordSeen, 304, N_("{who} tried to mark a record as read."), N_("{who} read a record."))
 def _apply_record_seen(db: Database, command: RecordSeen, ctx: CommandContext) -> RuleResult:
     """Mark a version as read, even if it was replaced or deleted while the command was queued."""
     sql = "SELECT course, student FROM school_items WHERE item = ?"
@@ -739,8 +739,6 @@ def _apply_record_seen(db: Database, command: RecordSeen, ctx: CommandContext) -
     RecordDelete, 303, N_("{who} tried to delete course records."), N_("{who} deleted {items} in “{course}”.")
 )
 def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContext) -> RuleResult:
-    if active_rules_version(db) < 3:
-        require_active_course(db, command.course)
     changes = Changes.NOTHING
     deleted = []
     versions = [version for item in command.items if (version := _find_version(db, command.course, item))]

@@ -100,7 +100,6 @@ def _require_year_name(db: Database, year_id: int) -> str:
     820,
     N_("{who} tried to move files to a year archive."),
     N_("{who} moved files to the year archive {subject}."),
-    since=3,
 )
 def _apply_year_files_free(db: Database, command: YearFilesFree, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -116,7 +115,6 @@ def _apply_year_files_free(db: Database, command: YearFilesFree, ctx: CommandCon
     821,
     N_("{who} tried to attach a year archive."),
     N_("{who} attached files from the year archive {subject}."),
-    since=3,
 )
 def _apply_year_files_attach(db: Database, command: YearFilesAttach, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)

@@ -18,7 +18,7 @@ from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables, require, require_row, select_int
 from lms_desktop.school.schema import Database, Number, length_range, single_line
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 MAX_YEARS: Final = 500
 MAX_YEAR_NAME_LENGTH: Final = 40
@@ -196,8 +196,6 @@ class CourseScope(Record):
         course_of: The ID of a published assignment, which stands for its course.
     """
 
-    SINCE = 3
-
     is_current: bool = False
     year: Count = 0
     course: Count = 0
@@ -226,5 +224,5 @@ class CourseScope(Record):
 
 ALL_COURSES: Final = CourseScope()
 CURRENT_COURSES: Final = CourseScope(is_current=True)
-AddedScope = Annotated[CourseScope, Since(3)]
+AddedScope = CourseScope
 """The last argument of a query that was released without a scope. Its default must be `ALL_COURSES`."""

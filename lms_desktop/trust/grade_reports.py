@@ -13,7 +13,7 @@ from msgspec import Meta
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number, Since, WireError
+from lms_desktop.wire import Count, Hash, Number, WireError
 
 REPORT_MARKER: Final = b"%LMS-GRADE-REPORT "
 
@@ -31,7 +31,7 @@ class GradeReport(SignedRecord):
     course: Number
     pdf_sha256: Hash
     summary: Annotated[tuple[tuple[str, str], ...], Meta(max_length=16)]
-    code: Annotated[Count, Since(2)] = 0
+    code: Count = 0
 
     @classmethod
     def extract(cls, file: bytes) -> Self:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number, Since, encode
+from lms_desktop.wire import Count, Hash, Number, encode
 
 MAX_VALUE_BYTES: Final = 768 * 1024
 MAX_VALUE_BLOBS: Final = 2_048
@@ -60,7 +60,7 @@ class LatestValue(SignedRecord):
     attempt: Count = 0
     blobs: Annotated[tuple[Hash, ...], Meta(max_length=MAX_VALUE_BLOBS)] = ()
     blob_bytes: Annotated[int, Meta(ge=0, le=1 << 40)] = 0
-    erasure_stamp: Annotated[Count, Since(2)] = 0
+    erasure_stamp: Count = 0
 
     @property
     def key(self) -> ValueKey:

@@ -13,7 +13,7 @@ from lms_desktop.errors import Text
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number, Record, Since, encode, values_since
+from lms_desktop.wire import Count, Hash, Number, Record, encode
 
 QUESTION_ID_BYTES: Final = 16
 MAX_QUESTION_LENGTH: Final = 2_000
@@ -46,7 +46,6 @@ MissingWords = Annotated[
 HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
 
 
-@values_since(CHECK=2)
 class StudyKind(IntEnum):
     """The kinds of study help."""
 
@@ -104,7 +103,7 @@ class TutorQuestion(SignedRecord):
     confirmed: bool = False
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
-    will_wait: Annotated[bool, Since(2)] = False
+    will_wait: bool = False
 
     def digest(self, cluster_id: bytes) -> bytes:
         """Return the 32-byte hash, signature included, by which an answer refers to this question."""
@@ -231,10 +230,10 @@ class TutorAnswer(SignedRecord):
     text: Annotated[str, Meta(max_length=MAX_ANSWER_LENGTH)] = ""
     sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=MAX_SOURCES)] = ()
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_UNSUPPORTED_SPANS)] = ()
-    work_check: Annotated[Text, Since(2)] = ""
-    is_deferred: Annotated[bool, Since(2)] = False
-    checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES), Since(3)] = ()
-    missing_words: Annotated[MissingWords, Since(3)] = ()
+    work_check: Text = ""
+    is_deferred: bool = False
+    checked_lines: Annotated[tuple[CheckedLine, ...], Meta(max_length=MAX_CHECKED_LINES)] = ()
+    missing_words: MissingWords = ()
 
     def __post_init__(self) -> None:
         if self.status == AnswerStatus.UNFINISHED:

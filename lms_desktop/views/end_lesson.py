@@ -6,9 +6,8 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.attendance.lesson_end import end_lesson
 from lms_desktop.i18n import _
-from lms_desktop.school.attendance.lesson_end import LessonEnd
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import button, set_visible
+from lms_desktop.views.widgets.common import button
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 
 
@@ -35,5 +34,4 @@ def end_lesson_button(page: Page, object_name: str, course_id: Callable[[], int]
         object_name,
         on_click=lambda: confirm(page, "end_lesson", prompt, page.messages, end),
     )
-    set_visible(control, page.session.supports(LessonEnd))
     return control

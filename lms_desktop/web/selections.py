@@ -86,8 +86,6 @@ class StoredSelection(Record):
         upload: Set on Submit. The selection stays until that upload has left, so that it can be edited again.
     """
 
-    SINCE = 2
-
     assignment: Count
     title: str
     pdf_name: str

@@ -18,8 +18,6 @@ from lms_desktop.wire import Hash, Record, WireError, decode, encode
 class _SendAttempt(Record):
     """The SHA-256 of the text that a form last tried to send, and the client session of that command."""
 
-    SINCE = 2
-
     digest: Hash
     client_session: ClientSessionId
 

@@ -149,8 +149,6 @@ class PrintedCopy(Record):
 class PrintLayout(Record):
     """Everything that one print run put on paper, without names. Copy ``n`` is ``copies[n - 1]``."""
 
-    SINCE = 2
-
     run: RunId
     copies: Annotated[tuple[PrintedCopy, ...], Meta(max_length=MAX_COPIES)]
 

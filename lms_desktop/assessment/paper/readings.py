@@ -1,10 +1,9 @@
 """What was read from a scanned page."""
 
 from enum import IntEnum
-from typing import Annotated
 
 from lms_desktop.assessment.paper.layout import PageCode
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 
 class BubbleReading(Record):
@@ -19,7 +18,7 @@ class BubbleReading(Record):
 
     marked: tuple[Count, ...]
     needs_review: bool
-    is_blank: Annotated[bool, Since(3)] = False
+    is_blank: bool = False
 
 
 class PageProblem(IntEnum):

@@ -40,7 +40,6 @@ from lms_desktop.assessment.types.base import (
 from lms_desktop.assessment.types.numeric import require_unambiguous
 from lms_desktop.i18n import N_, _
 from lms_desktop.locales import Locale
-from lms_desktop.wire import Since
 
 _LETTERS: Final = "A-Za-zΑ-ω\u0621-\u064a\u0904-\u0939"  # Latin, Greek, Arabic, Devanagari
 _VARIABLE: Final = re.compile(rf"[{_LETTERS}][{_LETTERS}0-9₀-₉_]{{0,19}}")
@@ -60,8 +59,8 @@ class Algebraic(ItemBody, tag="algebraic"):
     answers: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
     variables: Line = "x"
     form: AlgebraicForm = "any"
-    domains: Annotated[tuple[tuple[Line, Domain], ...], Meta(max_length=500), Since(2)] = ()
-    simplified: Annotated[bool, Since(2)] = False
+    domains: Annotated[tuple[tuple[Line, Domain], ...], Meta(max_length=500)] = ()
+    simplified: bool = False
 
     @classmethod
     def new(cls, supports: Callable[[object], bool]) -> Self:

@@ -35,7 +35,7 @@ from lms_desktop.assessment.types.base import (
 )
 from lms_desktop.i18n import N_, _
 from lms_desktop.locales import DECIMAL_COMMA
-from lms_desktop.wire import Int64, Record, Since
+from lms_desktop.wire import Int64, Record
 
 ANY_NUMBER: Final = "*"
 PERCENT: Final = "%"
@@ -59,7 +59,7 @@ class NumericAnswer(Record):
     feedback: Markdown = ""
     excludes_lower: bool = False
     excludes_upper: bool = False
-    is_relative: Annotated[bool, Since(2)] = False
+    is_relative: bool = False
 
     @property
     def margin(self) -> Fraction:
@@ -162,10 +162,10 @@ class Numeric(ItemBody, tag="numeric"):
     units: Annotated[tuple[NumericUnit, ...], PARTS] = ()
     unit_penalty: Penalty = 0
     is_percentage: bool = False
-    percent_is_hundredths: Annotated[bool, Since(2)] = False
-    significant_figures: Annotated[Int64 | None, Since(2)] = None
-    figures_penalty: Annotated[Penalty, Since(2)] = FULL_CREDIT
-    form: Annotated[NumberForm, Since(3)] = "any"
+    percent_is_hundredths: bool = False
+    significant_figures: Int64 | None = None
+    figures_penalty: Penalty = FULL_CREDIT
+    form: NumberForm = "any"
 
     @classmethod
     def new(cls, supports: Callable[[object], bool]) -> Self:

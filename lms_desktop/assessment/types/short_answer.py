@@ -37,7 +37,6 @@ from lms_desktop.assessment.types.base import (
 from lms_desktop.i18n import N_, _
 from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE, Locale
 from lms_desktop.text.folding import fold_accents
-from lms_desktop.wire import Since
 
 _TYPOGRAPHY: Final = str.maketrans("‘’“”−–\N{ARABIC QUESTION MARK}\N{ARABIC SEMICOLON}", "''\"\"--?;")
 _SEATED_HAMZA: Final = re.compile("[\u0624\u0626]|\u064a\u0652?\u0621")
@@ -66,7 +65,7 @@ class ShortAnswer(ItemBody, tag="short_answer"):
     answers: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
     case_sensitive: bool = False
     wildcards: bool = False
-    ignore_accents: Annotated[bool, Since(2)] = False
+    ignore_accents: bool = False
 
     def validate(self, text: str) -> None:
         require_correct_answer(answer.credit for answer in self.answers)

@@ -23,8 +23,6 @@ async def end_lesson(session: Session, *, course: int) -> WriteResult:
 
 async def load_lesson_ends(session: Session) -> list[LessonEndRow]:
     """Return the requests that the student's teachers have made. It also works while locked."""
-    if not session.supports(LessonEnd):
-        return []
     return await session.query(list_lesson_ends, session.person.number)
 
 

@@ -27,8 +27,6 @@ class MarkSheet(Record):
         sent: The record ID of the command that saves the sheet, or None until that command is in the outbox.
     """
 
-    SINCE = 2
-
     slot: Number
     seen: Numbers
     log_time: Timestamp

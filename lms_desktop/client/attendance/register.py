@@ -222,8 +222,6 @@ def _summarise(attendee: Attendee, lessons: Sequence[Lesson]) -> AttendanceSumma
 class QueuedLessonChange(Record):
     """A save that waits in the outbox, and the ID of the version that it creates."""
 
-    SINCE = 2
-
     item: Number
     slot: Number
     change: LessonChange
@@ -257,7 +255,7 @@ async def load_attendance(
             computer took earlier count, whenever they arrive.
     """
     rows = await session.query(get_course, course, session.person.number)
-    if not (rows and rows[0].is_staff and session.supports(LessonChange)):
+    if not (rows and rows[0].is_staff):
         return {}
     attendees, erased = await _load_attendees(session, course)
     return _summarise_all(attendees, await _load_lessons(session, course, first, last, erased, as_of))
@@ -272,7 +270,7 @@ async def load_recent_attendance(
     `RECENT_LESSONS` lessons, earlier lessons are not decrypted. Rely only on `AttendanceSummary.recent`,
     because the totals may be incomplete.
     """
-    if not (course.is_staff and session.supports(LessonChange)):
+    if not (course.is_staff):
         return {}
     newest = await session.query(list_last_lessons, course.course, RECENT_LESSONS)
     start = max(first, LessonKey.from_slot(newest[-1].slot).day) if len(newest) == RECENT_LESSONS else first

@@ -8,7 +8,6 @@ from typing import Final
 
 from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.session import Session
-from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.machines.machines import list_laptops
 
 REPORT_INTERVAL_MS: Final = 5 * 60_000
@@ -27,7 +26,7 @@ async def report_signed_in(session: Session, *, is_signed_in: bool) -> None:
     await session.wait_for_keys()
     node = await session.link.hello()
     laptops = {row.machine for row in await session.query(list_laptops)}
-    if node.remote or node.machine in laptops or not session.supports(LessonChange):
+    if node.remote or node.machine in laptops:
         return
     writer = ValueWriter(
         session=session,

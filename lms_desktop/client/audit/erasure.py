@@ -15,7 +15,7 @@ from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
-from lms_desktop.school.paper.placements import PileDelete, UnassignedScansRow, count_unassigned_scans
+from lms_desktop.school.paper.placements import UnassignedScansRow, count_unassigned_scans
 from lms_desktop.school.people.erasures import erased_username
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
@@ -88,7 +88,7 @@ async def find_personal_content(session: Session, *, person: int) -> PersonalCon
     rows = await session.query(list_erasable_entries, person)
     names = await session.query(list_name_entries, person)
     own = [row for row in rows if row.own]
-    unassigned = await session.query(count_unassigned_scans, person) if session.supports(PileDelete) else []
+    unassigned = await session.query(count_unassigned_scans, person)
     return PersonalContent(
         tuple(row.position for row in own),
         tuple(row.position for row in rows if not row.own),

@@ -116,8 +116,6 @@ def describe_key_warning(version: SubmissionRow) -> str:
 
 async def list_own_rejections(session: Session) -> list[RejectionRow]:
     """Return the user's rejected commands, newest first. There are none before rules version 2."""
-    if not session.supports(RejectionSeen):
-        return []
     return await session.query(rejections.list_own_rejections, session.person.number)
 
 
@@ -206,8 +204,6 @@ async def count_held_changes(session: Session) -> int:
 
 async def load_staff_notices(session: Session) -> list[RejectionNotice]:
     """Return a notice for each rejected submission on which the signed-in staff member can decide."""
-    if not session.supports(SubmissionDismiss):
-        return []
     notices = []
     for row in await session.query(rejections.list_rejected_work, session.person.number):
         heading = _("Work by {name} was rejected: “{title}”").format(name=row.author_name, title=row.title)
@@ -231,8 +227,7 @@ async def report_unsent_work(session: Session, assignment: int, queued_ms: int) 
 
     It does nothing before rules version 2. `queued_ms` is in cluster time.
     """
-    if session.supports(UnsentWorkReport):
-        await session.send(UnsentWorkReport(assignment, queued_ms), label=_("Report unsent work"), wait_s=0)
+    await session.send(UnsentWorkReport(assignment, queued_ms), label=_("Report unsent work"), wait_s=0)
 
 
 async def clear_notice(session: Session, rejection: int) -> WriteResult:

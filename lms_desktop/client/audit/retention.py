@@ -34,8 +34,6 @@ async def load_overdue_leavers(session: Session) -> list[OverdueLeaverRow]:
 
     Either can be far ahead, and cluster time can stay there after the clocks have been corrected.
     """
-    if not session.supports(RetentionSet):
-        return []
     now = min(await session.now_ms(), time.time_ns() // 1_000_000)
     return await session.query(list_overdue_leavers, now)
 

@@ -21,7 +21,6 @@ from lms_desktop.school.cohorts.cohorts import (
 )
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.limits import MAX_STUDENTS_PER_COMMAND
 from lms_desktop.school.years import current_year, list_years, with_year
 
@@ -37,8 +36,6 @@ def titles_by_member(cohorts: Iterable[CohortRow]) -> defaultdict[int, list[str]
 
 async def load_cohorts(session: Session, year: int | None = None) -> list[CohortRow]:
     """Return the classes of the school year with this ID, or else of the current year, by title."""
-    if not session.supports(CalendarSave):
-        return await session.query(list_cohorts)
     if not year:
         today = to_local(await session.now_ms(), session.zone).toordinal()
         current = current_year(await session.query(list_years), today)
@@ -113,7 +110,7 @@ async def save_cohort(
     """
     for start in range(0, max(len(added), len(removed), 1), MAX_STUDENTS_PER_COMMAND):
         part = slice(start, start + MAX_STUDENTS_PER_COMMAND)
-        kind = CohortCreate if cohort is None and session.supports(CohortCreate) else CohortSave
+        kind = CohortCreate if cohort is None else CohortSave
         command = kind(cohort, title, tuple(sorted(added)[part]), tuple(sorted(removed)[part]), year)
         sent = await session.send(command, label=_("Save class"))
         cohort = cohort or sent.record_id

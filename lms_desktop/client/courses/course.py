@@ -66,7 +66,7 @@ from lms_desktop.school.courses.sections import SectionRow, list_sections
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import PersonRow, Role, list_people
 from lms_desktop.school.queries import Row
-from lms_desktop.school.report_cards.cards import ReportCard, get_card_course
+from lms_desktop.school.report_cards.cards import get_card_course
 from lms_desktop.school.report_cards.class_teachers import list_card_readers
 from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
@@ -218,7 +218,7 @@ async def load_course_header(session: Session, course: int) -> CourseHeader:
         tuple(member.name for member in staff if member.person not in keepers),
         tuple(group.title for group in groups if session.person.number in group.assistants),
         sum(item.new for item in announcements),
-        row.is_staff and session.supports(ReportCard) and bool(await session.query(get_card_course, course)),
+        row.is_staff and bool(await session.query(get_card_course, course)),
     )
 
 

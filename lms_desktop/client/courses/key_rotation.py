@@ -107,8 +107,6 @@ def _is_waiting(member: StaffAccessRow) -> bool:
 
 
 async def _list_unsettled_courses(session: Session) -> list[CourseKeyRow]:
-    if not session.supports(CourseRotateKey):
-        return []
     rows = await session.query(list_unsettled_course_keys, session.person.number)
     held = [row for row in rows if session.person.number in row.holders]
     return sorted(held, key=lambda row: row.archived)

@@ -27,7 +27,7 @@ from lms_desktop.school.courses.courses import (
     list_key_generations,
     list_members,
 )
-from lms_desktop.school.courses.key_holders import CourseRotateKey, StaffAccessRow, list_staff_access
+from lms_desktop.school.courses.key_holders import StaffAccessRow, list_staff_access
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys, list_people
@@ -258,7 +258,7 @@ async def _rotate_group_key(
         if row.active and person not in course.members:
             members.append(person)
             # Earlier rules cannot keep a member without the key.
-            if row.encryption and (person in holders or not session.supports(CourseRotateKey)):
+            if row.encryption and (person in holders):
                 assistants[person] = Recipient(row.key, row.encryption)
     generation = create_key_generation(
         session.cluster_id,

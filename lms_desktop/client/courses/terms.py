@@ -8,7 +8,6 @@ from lms_desktop.client.courses.years import (
     load_years,
     merge_periods,
     name_year,
-    needs_year_setup,
     new_period_id,
     save_calendar,
     terms_of,
@@ -16,7 +15,6 @@ from lms_desktop.client.courses.years import (
 )
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.gradebook.terms import SchoolTerm, list_terms
 from lms_desktop.school.report_cards.closed_terms import list_closed_terms
 
@@ -59,9 +57,6 @@ async def save_terms(
     A school that has yet to confirm its years gets none.
     """
     await settle_outbox(session)
-    if not session.supports(CalendarSave) or await needs_year_setup(session):
-        await save_calendar(session, terms=terms, loaded=loaded)
-        return
     saved_years = await load_years(session)
     before = await load_terms(session)
     after = merge_periods(before, [term for term in terms if term not in loaded])

@@ -36,7 +36,7 @@ Period = TypeVar("Period", SchoolYear, SchoolTerm)
 
 async def load_years(session: Session) -> list[SchoolYear]:
     """Return the school's years in date order. If there are none, screens do not mention years."""
-    return await session.query(list_years) if session.supports(CalendarSave) else []
+    return await session.query(list_years)
 
 
 async def load_course_years(session: Session, course: CourseRow) -> list[SchoolYear]:
@@ -48,8 +48,6 @@ async def load_course_years(session: Session, course: CourseRow) -> list[SchoolY
 
 async def load_past_courses(session: Session) -> list[PastCourseRow]:
     """Return the IDs of the user's own courses that `CURRENT_COURSES` omits."""
-    if not session.supports(CourseScope):
-        return []
     return await session.query(list_past_courses, session.person.number)
 
 
@@ -209,11 +207,6 @@ async def save_calendar(
         CommandRejectedError: The user is not an administrator, or a year is in use.
     """
     await settle_outbox(session)
-    if years and await needs_year_setup(session):
-        raise InvalidInputError(
-            _("The school's existing years have not been confirmed."),
-            hint=_("Open the school calendar in School settings, and confirm them first."),
-        )
     saved_years = await load_years(session)
     saved_terms = await session.query(list_terms)
     changed_years = _select_changed(years, saved_years, loaded)

@@ -20,8 +20,6 @@ async def link_copies(session: Session, plan_id: int, source: int, target: int) 
     Raises:
         ClientError: See `commit`.
     """
-    if not session.supports(CopyLinks):
-        return
     courses = {source, target}
     for course in (source, target):
         courses.update(await find_linked_courses(session, course, plan_id))

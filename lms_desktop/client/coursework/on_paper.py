@@ -15,7 +15,6 @@ from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.quizzes.quizzes import QuizRow
 
 
@@ -45,7 +44,6 @@ async def move_to_paper(session: Session, work: Coursework) -> int:
     Raises:
         ClientError: See `require_movable` and `unpublish_quiz`. After a later failure, the quiz is a draft.
     """
-    await session.require_supported(SubmissionType.PAPER)
     quiz = await load_quiz(session, work.record)
     await require_movable(session, quiz)
     key = (await load_staff_questions(session, quiz)).answer_key

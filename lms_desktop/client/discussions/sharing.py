@@ -106,8 +106,6 @@ async def share_course_topics(session: Session, course: int) -> None:
     Raises:
         CannotDecryptError: The user is waiting for the course key.
     """
-    if not session.supports(TopicKeyCreate):
-        return
     person = session.person.number
     drafts = await _list_scheduled_topics(session, course)
     if not (drafts or await session.query(list_topics, course, person)):

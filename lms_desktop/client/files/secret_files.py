@@ -37,8 +37,6 @@ class SecretFile(Record):
 
 
 class _SecretFileList(Record):
-    SINCE = 3
-
     files: tuple[SecretFile, ...]
 
 

@@ -139,12 +139,9 @@ async def offer_grades(
     released = await list_offerable(session, course=course, student=student)
     offered = tuple(grade for grade in released if items is None or grade.item in items)
     percent = 0
-    if session.supports(TransferOffer):
-        if extra_time:
-            percent = await load_extra_percent(session, course=course, student=student)
-        offer: GradeOffer = TransferOffer(offered, percent)
-    else:
-        offer = GradeOffer(tuple(replace(grade, missing=False) for grade in offered))
+    if extra_time:
+        percent = await load_extra_percent(session, course=course, student=student)
+    offer: GradeOffer = TransferOffer(offered, percent)
     if not (offered or percent):
         raise InvalidInputError(_("Select at least one released grade."))
     return await save_record(session, offer, course=course, student=student, slot=target)
@@ -281,9 +278,8 @@ async def accept_offer(
             raise InvalidInputError(failed[0].error, location=edit.item.title)
         elif edit.item.assignment is None:
             released.append(await _release_manual_grade(session, row, edit))
-    if session.supports(TransferOffer):  # always, so that the ledger does not show who has extra time
-        percents = {row.student: transfer.extra_percent} if transfer.extra_percent else {}
-        await set_extra_time(session, row.course, percents)
+    percents = {row.student: transfer.extra_percent} if transfer.extra_percent else {}
+    await set_extra_time(session, row.course, percents)
     await close_offer(session, row, released)
 
 

@@ -39,8 +39,6 @@ async def load_issued_totals(
     session: Session, course_id: int, students: tuple[int, ...]
 ) -> dict[int, list[IssuedTotal]]:
     """Return the totals by student. One that cannot be decrypted is marked unreadable."""
-    if not session.supports(IssuedGrade):
-        return {}
     if session.person.role is Role.STUDENT:
         rows = await session.query(list_issued_grades, course_id, students)
         grades = await decrypt_records(session, rows, IssuedGrade)

@@ -68,8 +68,6 @@ class SchemeConflict:
 
 async def find_scheme_conflict(session: Session, course: int) -> SchemeConflict | None:
     """Return a course's oldest open conflict, for its instructors. Raises like `load_records`."""
-    if not session.supports(SchemeConflictClosed):
-        return None
     versions = await session.query(list_scheme_versions, course)
     parents = {version.item: version.replaces for version in versions}
     rivals = [

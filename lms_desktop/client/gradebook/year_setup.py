@@ -7,23 +7,16 @@ so no total changes. It reads only public data, and saves everything in one comm
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from msgspec.structs import replace
-
 from lms_desktop.client.batch import commit, settle_outbox
-from lms_desktop.client.courses.terms import load_terms
-from lms_desktop.client.courses.years import check_calendar, describe_year, needs_year_setup, years_named_by
+from lms_desktop.client.courses.years import describe_year
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.gradebook.terms import years_with_work
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.calendar import (
     CalendarSave,
     CourseWithoutYearRow,
     YearCourses,
-    list_courses_without_year,
 )
 from lms_desktop.school.years import SchoolYear
 
@@ -54,37 +47,7 @@ async def preview_years(session: Session, progress: Progress = lambda _done, _to
     Raises:
         InvalidInputError: The school has years already, has no terms, or its years would overlap.
     """
-    await session.require_supported(CalendarSave)
-    if not await needs_year_setup(session):
-        raise InvalidInputError(_("There are no school years to confirm."))
-    terms = await load_terms(session)
-    years = years_named_by(terms)
-    check_calendar(years, terms)
-    rows = await session.query(list_courses_without_year)
-    own_years: dict[int, list[SchoolYear]] = {}
-    for done, row in enumerate(rows):
-        progress(done, len(rows))
-        book = (await GradebookLoader.open(session, row.course)).book
-        names = years_with_work(terms, book.items, book.scheme)
-        own_years[row.course] = [year for year in years if year.name in names]
-
-    today = to_local(await session.now_ms(), session.zone).date()
-    active = [own_years[row.course] for row in rows if row.archived_at is None]
-    in_use = {own[-1].id for own in active if own}
-    finished = {year.id for year in years[:-1] if year.last_day < today and year.id not in in_use}
-    unfinished = [year for year in years if year.id not in finished]
-    running = next((year for year in reversed(unfinished) if year.first_day <= today), unfinished[0])
-
-    courses: dict[str, list[CourseWithoutYearRow]] = {year.name: [] for year in years}
-    for row in rows:
-        for year in own_years[row.course] or _years_by_age(row, years, running, session.zone):
-            courses[year.name].append(row)
-    return YearSetup(
-        tuple(replace(year, finished=year.id in finished) for year in years),
-        courses,
-        running,
-        tuple(cohort.title for cohort in await session.query(list_cohorts)),
-    )
+    raise InvalidInputError(_("There are no school years to confirm."))
 
 
 def _years_by_age(

@@ -5,14 +5,13 @@ never hides one that was written later.
 """
 
 from collections.abc import Iterable, Set
-from typing import Annotated
 
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GRADE, GradeContent
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 
 class SavedGradeForm(Record):
@@ -24,7 +23,7 @@ class SavedGradeForm(Record):
     content: GradeContent
     base_grade: int | None
     last_sent_grade: int | None
-    choice: Annotated[VersionChoice | None, Since(2)] = None
+    choice: VersionChoice | None = None
 
 
 def save_grade_form_soon(
@@ -42,8 +41,7 @@ def save_grade_form_soon(
         base_grade: The ID of the grade that the user is editing, if any.
     """
     autosave = SavedGradeForm(content, base_grade, session.last_writes.get((GRADE, assignment, student)))
-    if session.supports(VersionChoice):
-        autosave = replace(autosave, choice=choice)
+    autosave = replace(autosave, choice=choice)
     session.local_autosaves.save_soon(_autosave_key(assignment, student), autosave)
 
 

@@ -17,7 +17,6 @@ import dataclasses
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Annotated
 
 from msgspec.structs import asdict, replace
 
@@ -57,7 +56,6 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 from lms_desktop.school.years import CourseScope
-from lms_desktop.wire import Since
 
 
 class GradingRow(SubmissionStatusRow, kw_only=True):
@@ -103,17 +101,17 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     has_regrade_request: bool = False
     has_rubric: bool = False
     released_submission: int | None = None
-    declined_submission: Annotated[int | None, Since(2)] = None
-    saved_choice: Annotated[VersionChoice, Since(2)] = VersionChoice()
-    has_stale_zero: Annotated[bool, Since(2)] = False
-    first_post: Annotated[int | None, Since(2)] = None
-    script: Annotated[ScriptStatus, Since(2)] = ScriptStatus()
-    partners: Annotated[tuple[PartnerRow, ...], Since(3)] = ()
-    shared_submission: Annotated[int | None, Since(3)] = None
-    shared_times: Annotated[tuple[tuple[int, int], ...], Since(3)] = ()
-    has_copied_grade: Annotated[bool, Since(3)] = False
-    graded_at: Annotated[int, Since(3)] = 0
-    is_release_unfinished: Annotated[bool, Since(3)] = False
+    declined_submission: int | None = None
+    saved_choice: VersionChoice = VersionChoice()
+    has_stale_zero: bool = False
+    first_post: int | None = None
+    script: ScriptStatus = ScriptStatus()
+    partners: tuple[PartnerRow, ...] = ()
+    shared_submission: int | None = None
+    shared_times: tuple[tuple[int, int], ...] = ()
+    has_copied_grade: bool = False
+    graded_at: int = 0
+    is_release_unfinished: bool = False
 
     def facts(self, now: int) -> WorkFacts:
         """Add what the grader knows: the decrypted grades and script, and any autosave on this computer."""
@@ -373,7 +371,7 @@ async def load_grading_list(
         rubric=rubric,
         concurrent_scores=concurrent,
         regrades=regrades,
-        partners=await session.query(list_partners, assignment, 0) if session.supports(PartnerRow) else (),
+        partners=(await session.query(list_partners, assignment, 0)),
         shared_times=await _load_shared_times(session, statuses, versions, grades),
         scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
         # The rest of a release may still be in the outbox.
@@ -646,7 +644,7 @@ def choose_version(session: Session, row: GradingRow, submission: int | None) ->
     declined, so that it no longer needs grading. Rules version 1 cannot record this, so in such a school
     the current version still appears as ungraded.
     """
-    is_declined = submission != row.current_submission and session.supports(VersionChoice)
+    is_declined = submission != row.current_submission
     return row.with_choice(VersionChoice(submission, row.current_submission if is_declined else None))
 
 

@@ -1,7 +1,6 @@
 """A student's own list of grades."""
 
 import asyncio
-from typing import Annotated
 
 from msgspec.structs import asdict
 
@@ -26,7 +25,6 @@ from lms_desktop.school.submissions.submission_status import (
 )
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 from lms_desktop.school.years import ALL_COURSES, CourseScope
-from lms_desktop.wire import Since
 
 
 class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
@@ -34,7 +32,7 @@ class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
 
     content: GradeContent
     late_penalty: int = 0
-    result: Annotated[GradeResult, Since(3)] = GradeResult.NONE
+    result: GradeResult = GradeResult.NONE
 
     def facts(self, now: int) -> WorkFacts:
         return super().facts(now)._replace(released=self.result)

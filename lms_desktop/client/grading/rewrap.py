@@ -63,7 +63,6 @@ from lms_desktop.school.grading.rewrap import (
     GroupRewrap,
     ItemWrappedKey,
     PendingRewrapRow,
-    RewrapRequest,
     StaleItemRow,
     StaleStudentRow,
     StudentRewrap,
@@ -231,8 +230,6 @@ class Rewrapper:
         overrides = await load_overrides(session, CURRENT_COURSES)
         rows.sort(key=lambda row: row.archived)
         courses = [_TaughtCourse(row, overrides) for row in rows if row.is_staff]
-        if not session.supports(RewrapRequest):
-            return courses
         due: dict[int, set[int]] = {}
         for rewrap in await session.query(
             list_due_past_rewraps, session.person.number, await session.now_ms()

@@ -21,7 +21,7 @@ async def request_rewraps(session: Session, scope: CourseScope) -> None:
     Call it whenever a student opens work that may be past. It does not wait for the request to commit, and a
     failure is left to the next call, so that it never keeps a page from opening.
     """
-    if scope.is_current or session.person.role is not Role.STUDENT or not session.supports(RewrapRequest):
+    if scope.is_current or session.person.role is not Role.STUDENT:
         return
     try:
         rows = await session.query(list_unrequested_rewraps, session.person.number, now_ms(), scope=scope)

@@ -25,8 +25,6 @@ class ScriptStatus(Record):
         unconfirmed_pages: How many of the student's pages are in the pile, and not in the script.
     """
 
-    SINCE = 2
-
     row: RecordRow | None = None
     content: Script = Script()
     error: str = ""

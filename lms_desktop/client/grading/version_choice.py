@@ -11,7 +11,5 @@ class VersionChoice(Record):
         declined: The ID of a newer version that staff chose not to count, which then needs no grading.
     """
 
-    SINCE = 2
-
     submission: int | None = None
     declined: int | None = None

@@ -51,11 +51,10 @@ async def load_last_use(session: Session, devices: Iterable[DeviceRow]) -> dict[
     Unknown times are left out, as are all while the gateway's computer cannot be reached.
     """
     times: dict[bytes, int] = {}
-    if session.supports(GetDeviceUse):
-        with contextlib.suppress(ClientError):
-            for device in devices:
-                if used := await session.link.call(GetDeviceUse(device.public)):
-                    times[device.public] = used
+    with contextlib.suppress(ClientError):
+        for device in devices:
+            if used := await session.link.call(GetDeviceUse(device.public)):
+                times[device.public] = used
     return times
 
 

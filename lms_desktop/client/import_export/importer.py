@@ -17,7 +17,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import RandomDraw, plan_questions
 from lms_desktop.assessment.types.text_only import TextOnly
@@ -53,7 +53,7 @@ from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
-from lms_desktop.school.courses.assignments import SubmissionType, list_assignments
+from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.sections import Section
@@ -98,11 +98,6 @@ class ImportExportReport:
 async def require_lesson_support(session: Session) -> None:
     """Raise `InvalidInputError` unless the school's rules version can store OATutor's lessons."""
     await session.refresh_settings()
-    if not session.supports(_LICENSED_QUESTION):
-        raise InvalidInputError(
-            _("This school cannot store the hints and licences of OATutor's problems yet."),
-            hint=_("Ask an administrator to update all computers."),
-        )
 
 
 class CourseImport:
@@ -121,8 +116,6 @@ class CourseImport:
         self._files = source.files
         self._outline = source.outline
         self._model = _fit_questions(source.model, session.rules_version)
-        if not session.supports(SubmissionType.DISCUSSION):
-            self._model = replace(self._model, items=tuple(map(_topic_as_page, self._model.items)))
         self._bank = ItemBank(session, course)
         self._present: set[int] = set()  # plan IDs
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
@@ -139,12 +132,8 @@ class CourseImport:
         ]
         notes = self._model.notes + _number_format_notes(self._model, self._bank.locale)
         has_draft_rubrics = any(item.rubric and item.draft_reason for item in self._model.items)
-        if has_draft_rubrics and self._session.rules_version < 2:
-            notes += (_("Rubrics are not encrypted, even for drafts. Check that they contain no answers."),)
         default = await load_default_scheme(self._session, self._course)
-        if not self._session.supports(self._model.scheme):
-            notes += (_("The settings for late days are left out until every computer has been updated."),)
-        elif self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
+        if self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
             notes += (_("This course keeps its own grading scheme. Check the categories in the gradebook."),)
         return ImportExportReport(
             tuple(ImportRow(row.cells, ImportStatus.UNCHANGED) if exists else row for row, exists in rows),
@@ -271,8 +260,6 @@ class CourseImport:
         return items | {_history_key(question) for question in questions if question}
 
     async def _extend_history(self) -> None:
-        if not self._session.supports(ImportHistory):
-            return
         keys = sorted(await asyncio.to_thread(self._imported_keys) - self._history)
         for start in range(0, len(keys), MAX_IMPORTED_KEYS):
             part = ImportHistory(tuple(keys[start : start + MAX_IMPORTED_KEYS]))
@@ -376,27 +363,12 @@ class CourseImport:
 
     def _with_supported_type(self, item: CourseItem) -> CourseItem:
         """Use the default submission type, and report that, if the school cannot use the item's yet."""
-        if item.quiz and item.quiz.is_on_paper and not self._session.supports(SubmissionType.PAPER):
-            note = _("It is taken on computers. “On paper” needs every computer to be updated.")
-            return replace(item, quiz=replace(item.quiz, is_on_paper=False)).with_notes(note)
         work = item.assignment
-        if work is None or work.expects_work or self._session.supports(work.submission_type):
-            return item
-        note = (
-            _("It asks for files. “On paper” needs every computer to be updated.")
-            if work.kind.has_scripts
-            else _("It asks for files. “Nothing to submit” needs every computer to be updated.")
-        )
-        return replace(item, assignment=replace(work, submission_type=SubmissionType.FILES)).with_notes(note)
+        return item
 
     def _with_supported_dates(self, item: CourseItem) -> CourseItem:
         """Leave out and report the opening and closing dates if the school cannot use them yet."""
-        if not item.has_availability_dates or self._session.supports((item.assignment, item.quiz)):
-            return item
-        assignment = item.assignment and replace(item.assignment, opens=None, closes=None)
-        quiz = item.quiz and replace(item.quiz, opens=None, closes=None)
-        note = _("Its opening and closing dates were left out. They need every computer to be updated.")
-        return replace(item, assignment=assignment, quiz=quiz).with_notes(note)
+        return item
 
     async def _add_item(self, item: CourseItem, options: ImportOptions) -> None:
         is_draft = options.as_drafts or bool(item.draft_reason)
@@ -507,8 +479,6 @@ class CourseImport:
         is_new = scheme == default and not has_other_work and not is_repeat and not graded
         if is_new:
             scheme = self._source_settings(default)
-        if not self._session.supports(scheme):
-            scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
         ruled = {rule.item for rule in scheme.rules}
         if not is_new:
             ruled |= graded | self._published_quizzes(ids)

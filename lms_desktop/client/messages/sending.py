@@ -70,8 +70,6 @@ class _LastMessage(Record):
     `digest` of the text, because an erasure does not reach this computer's autosaves.
     """
 
-    SINCE = 2
-
     digest: bytes
     assignment: int | None
     client_sessions: tuple[tuple[int, bytes], ...] = ()
@@ -163,7 +161,6 @@ async def message_students(
     validate_post(text)
     if not students:
         raise InvalidInputError(_("Select at least one student."))
-    await session.require_supported(StaffThreadCreate)
     await session.wait_for_keys()
     autosave_name = f"last-message/{course}"
     text = text.strip()

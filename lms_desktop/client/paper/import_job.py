@@ -26,8 +26,6 @@ class _UnfinishedImport(Record):
     The paths are in the file system's encoding.
     """
 
-    SINCE = 2
-
     paths: Annotated[tuple[bytes, ...], Meta(max_length=MAX_PILE_PAGES)]
 
     @property

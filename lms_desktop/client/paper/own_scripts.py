@@ -16,8 +16,6 @@ async def load_own_script(session: Session, *, course: int, assignment: int) -> 
 
 async def list_new_scripts(session: Session) -> list[UnreadScriptRow]:
     """Return the scripts that the student has not opened on any computer."""
-    if not session.supports(Script):
-        return []
     return await session.query(list_unread_scripts, session.person.number)
 
 

@@ -35,7 +35,6 @@ async def save_print_run(  # noqa: PLR0913
         CommandRejectedError: The user is not on the staff, or the assignment has too many runs.
     """
     assert len(students) == len(layout.copies)
-    await session.require_supported(PrintRun)
     await session.require_supported(layout)
     blob = await upload_blob(session, encode(layout))
     run = PrintRun(layout.run, tuple(students), blob, options, questions, has_withdrawn=has_withdrawn)

@@ -75,7 +75,6 @@ class PageStager:
             InvalidInputError: There is no quorum.
             CommandRejectedError: The user is not an instructor of the course.
         """
-        await session.require_supported(StoredScan)
         await settle_outbox(session)
         pile = await load_pile(session, course=course, assignment=assignment)
         if not pile.can_edit:

@@ -49,8 +49,6 @@ _GRANTING_COMMANDS = (
 class ClearedRestoreNotice(Record):
     """The local record that the user has dealt with the restore whose epoch started at `timestamp`."""
 
-    SINCE = 3
-
     timestamp: int
 
     @property
@@ -61,7 +59,7 @@ class ClearedRestoreNotice(Record):
 
 def resets_revoke(session: Session) -> bool:
     """Return whether a reset ends access when it commits, rather than when its invitation is used."""
-    return session.rules_version >= _REVOCATION_VERSION
+    return True
 
 
 async def was_recently_restored(session: Session) -> bool:

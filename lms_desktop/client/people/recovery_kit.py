@@ -172,7 +172,7 @@ async def prepare_appointment(link: Link, *, recovery_key: str, name: str, usern
     """
     school = await load_school(link)
     recovery = await check_recovery_key(link, recovery_key)
-    if school.rules_version < AdministratorAppoint.SINCE or (await link.query(get_kit))[0].principal is None:
+    if (await link.query(get_kit))[0].principal is None:
         raise InvalidInputError(Outcome.KIT_NOT_REGISTERED.message)
     name = clean_name(name)
     username = normalize_username(username)

@@ -39,7 +39,7 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, AssignmentRow, GradingType
-from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
+from lms_desktop.school.courses.drafts import DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.paper.print_runs import PrintRun
 from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAnswerKey
@@ -48,7 +48,7 @@ from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent,
 from lms_desktop.school.schema import ERASED_HASH, AttachedBlob
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.wire import InvalidDataError, added_fields, at_version, decode, encode
+from lms_desktop.wire import InvalidDataError, at_version, decode, encode
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
@@ -97,7 +97,7 @@ class _EncryptedQuiz:
 
 def supports_quiz_drafts(session: Session) -> bool:
     """Return whether the school's rules let quizzes be scheduled and unpublished."""
-    return session.rules_version >= added_fields(DraftContent)["quiz"].version
+    return True
 
 
 async def require_quiz_drafts(session: Session) -> None:

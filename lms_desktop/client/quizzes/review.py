@@ -23,7 +23,7 @@ from lms_desktop.school.quizzes.quiz_records import MAX_INLINE_REVIEW_BYTES, Qui
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import pad, unpad
-from lms_desktop.wire import Count, InvalidDataError, Record, Since, decode, encode
+from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
 
 _SCORE_BYTES: Final = 64
 _HEADER_BYTES: Final = 128
@@ -52,7 +52,7 @@ class _ReviewContent(Record):
     attempt: Count
     number: Count
     results: Annotated[tuple[tuple[Response, ResponseResult], ...], Meta(max_length=MAX_QUESTIONS)]
-    script: Annotated[_ScriptReview | None, Since(2)] = None
+    script: _ScriptReview | None = None
 
     @property
     def responses(self) -> list[tuple[Response, AnswerOrigin | None, ResponseResult]]:

@@ -52,7 +52,6 @@ from lms_desktop.school.report_cards.term_reports import (
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
 from lms_desktop.text.folding import fold_text
-from lms_desktop.wire import added_fields
 
 
 class CardState(Enum):
@@ -335,7 +334,7 @@ def new_cards_count_excused(session: Session) -> bool:
 
     It stays true until every computer is updated, because an older app would contradict the card's PDF.
     """
-    return session.rules_version < added_fields(ReportCard)["counts_excused"].version
+    return False
 
 
 async def _load_cells(
@@ -550,7 +549,7 @@ async def _load_layout(session: Session, course_id: int, term: SchoolTerm, stude
         earlier=tuple(earlier),
         next_term=next((other.first for other in terms if other.first > term.last), None),
         shows_year=bool(before) or len(same_year) == 1,
-        can_store_table=session.supports(CardStyle),
+        can_store_table=True,
     )
 
 

@@ -29,8 +29,6 @@ async def list_cards_to_sign_again(session: Session) -> list[CorrectedCardRow]:
 
     A correction can repeat the old grade. Its card is left out, because it cannot be signed again.
     """
-    if not session.supports(CorrectedCardRow):
-        return []
     rows = await session.query(list_corrected_cards, session.person.number)
     return [row for row in rows if await _has_other_grades(session, row)]
 

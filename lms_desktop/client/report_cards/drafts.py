@@ -58,8 +58,6 @@ class _TypedText(Record):
         sent: The ID of the waiting command that has exactly this text.
     """
 
-    SINCE = 2
-
     override: str
     comment: str
     known: Numbers

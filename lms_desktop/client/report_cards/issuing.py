@@ -387,7 +387,7 @@ async def load_term_sheet(
         style=style_row.style,
         is_closed=term.id in await load_closed_terms(session),
         coefficient=saved.content.coefficient if saved else DEFAULT_COEFFICIENT,
-        can_override_totals=session.supports(IssuedGrade),
+        can_override_totals=True,
     )
 
 
@@ -462,11 +462,10 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
         InvalidInputError: One of them has an obstacle. Nothing was issued.
     """
     reports = [_build_report(sheet, line) for line in lines]
-    if not sheet.course.archived or session.supports(TermCorrection):
-        for line in lines:
-            if sheet.drafts.rival(line.student):
-                await sheet.drafts.resolve(line.student, sheet.text(line))
-        await sheet.drafts.save()
+    for line in lines:
+        if sheet.drafts.rival(line.student):
+            await sheet.drafts.resolve(line.student, sheet.text(line))
+    await sheet.drafts.save()
     return await _send_reports(session, sheet, list(zip(lines, reports, strict=True)))
 
 
@@ -546,7 +545,7 @@ async def _send_reports(
     copies = []
     for (line, report), sent in zip(pairs, batch.sent, strict=True):
         await remember_edit(session, _queue_name(course_id, sheet.term.id, line.student), sent, report)
-        if session.supports(IssuedGrade) and sent.item.state is not ItemState.REJECTED:
+        if sent.item.state is not ItemState.REJECTED:
             address = RecordAddress(course_id, 0, line.student, sheet.term.id)
             copies.append(await _prepare_copy(session, address, report, sent.record_id))
     await send_all(session, copies)
@@ -580,7 +579,7 @@ async def share_issued_grades(session: Session, book: Gradebook) -> None:
     A copy is missing if the grade was issued before rules version 3, or if issuing was interrupted. Nothing
     is written while commands wait in the outbox, because the copies may be among them.
     """
-    if not (book.terms and book.course.is_staff and session.supports(IssuedGrade)) or await session.pending():
+    if not (book.terms and book.course.is_staff) or await session.pending():
         return
     course_id = book.course.course
     rows = await session.query(list_issued_grades, course_id, tuple(line.student for line in book.lines))

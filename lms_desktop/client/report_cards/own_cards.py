@@ -32,8 +32,6 @@ class OwnCard:
 
 async def list_new_cards(session: Session) -> list[RecordRow]:
     """Return the released cards that the student has not opened on any computer."""
-    if not session.supports(ReportCard):
-        return []
     return await session.query(list_unread_cards, session.person.number)
 
 
@@ -46,8 +44,6 @@ async def mark_card_seen(session: Session, term: int) -> None:
 
 async def load_own_cards(session: Session) -> list[OwnCard]:
     """Return the student's card for each term, including those of former tutor groups, newest first."""
-    if not session.supports(ReportCard):
-        return []
     rows = await session.query(list_released_cards, session.person.number)
     contents = await decrypt_records(session, rows, ReportCard)
     return list(map(OwnCard, rows, contents))[::-1]

@@ -80,7 +80,7 @@ class PendingCopy:
 
 async def load_pending_copies(session: Session, course_id: int = 0) -> list[PendingCopy]:
     """Return the waiting courses whose key the user holds: all of them, or only the one with this ID."""
-    if session.person.role is Role.STUDENT or not session.supports(CourseCopyAdvance):
+    if session.person.role is Role.STUDENT:
         return []
     user_id = session.person.number
     pending = []

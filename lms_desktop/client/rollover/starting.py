@@ -76,7 +76,6 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         FeatureUnavailableError: Some computers have not been updated.
         InvalidInputError: The user is not an administrator, or the school has yet to confirm its years.
     """
-    await session.require_supported(RolloverSave)
     if session.person.role is not Role.ADMINISTRATOR:
         raise InvalidInputError(Outcome.NOT_ADMINISTRATOR.message)
     if await years_api.needs_year_setup(session):

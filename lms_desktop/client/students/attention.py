@@ -5,7 +5,6 @@ from collections import defaultdict
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.attendance.register import AttendanceSummary, load_recent_attendance
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.book import GradebookLine
@@ -262,7 +261,7 @@ class AttentionTracker:
         ]
         students.sort(key=lambda entry: (-entry.weight, sort_name(entry.name), entry.student))
         has_students = any(assessor.lines for assessor in self._assessors.values())
-        can_set = self._session.supports(GradingScheme(pass_mark=0))
+        can_set = True
         without_pass_mark = tuple(
             row
             for row in self._courses

@@ -33,10 +33,9 @@ from lms_desktop.wire import InvalidDataError, decode
 async def list_abandoned(session: Session) -> list[AbandonedSubmission]:
     """Return the user's abandoned submissions that this computer knows of, oldest first."""
     submissions: list[AbandonedSubmission] = []
-    if session.supports(GetAbandonedSubmission):
-        student = session.person.number
-        while submission := await session.link.call(GetAbandonedSubmission(student, len(submissions))):
-            submissions.append(submission)
+    student = session.person.number
+    while submission := await session.link.call(GetAbandonedSubmission(student, len(submissions))):
+        submissions.append(submission)
     return submissions
 
 

@@ -29,7 +29,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 SAVE_INTERVAL_S: Final = 0.5
 ACK_WAIT_S: Final = 1.0
@@ -90,7 +90,7 @@ class LocalAnswer(Record):
     answer: TypedAnswer
     is_synced: bool
     log_time: Timestamp
-    erasure_stamp: Annotated[Count, Since(2)] = 0
+    erasure_stamp: Count = 0
 
     @property
     def is_only_copy(self) -> bool:

@@ -25,7 +25,7 @@ from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
-from lms_desktop.school.year_archives import YearFilesFree, get_archive_year
+from lms_desktop.school.year_archives import get_archive_year
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import (
     ArrivalReceipt,
@@ -101,8 +101,6 @@ async def load_receipt(
 
 async def load_archive_year(session: Session, version: SubmissionRow) -> str:
     """Return the name of the year whose archive a submission has moved to, or "". Not available from home."""
-    if not session.supports(YearFilesFree):
-        return ""
     years = await session.query(get_archive_year, version.manifest)
     return years[0].name if years else ""
 

@@ -19,7 +19,7 @@ from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 _SELECTION_KEY_PREFIX = "selection/"
 _MAX_EXCLUDED = 2_000
@@ -45,7 +45,7 @@ class SavedSelection(Record):
     unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
     excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
     folders: Annotated[tuple[ChosenFolder, ...], Meta(max_length=10_000)] = ()
-    typed_digest: Annotated[bytes, Since(3)] = b""
+    typed_digest: bytes = b""
 
     def unpack_excluded(self) -> tuple[Excluded, ...]:
         """Return the excluded files."""

@@ -36,8 +36,6 @@ class _ResultSendingLock(asyncio.Lock):
 class _UnsentResults(Record):
     """The results of one answer, one for each skill of its question."""
 
-    SINCE = 2
-
     course: Number
     results: tuple[PracticeResult, ...]
 
@@ -52,7 +50,7 @@ class PracticeHistory:
 
 def keeps_results(session: Session) -> bool:
     """Return whether the user's practice is recorded: they are a student, and the school's rules allow it."""
-    return session.person.role is Role.STUDENT and session.supports(PracticeResults)
+    return session.person.role is Role.STUDENT
 
 
 def note_result(session: Session, course: int, results: Iterable[PracticeResult], token: str) -> None:

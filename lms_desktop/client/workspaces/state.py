@@ -26,7 +26,7 @@ from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
-from lms_desktop.wire import Count, Hash, Record, Since
+from lms_desktop.wire import Count, Hash, Record
 
 CONFLICT_MARKER: Final = ".conflict-"
 MAX_FOLDERS: Final = 500
@@ -79,7 +79,7 @@ class WorkspaceState(ItemPlaintext):
     dot: Dot = (0, 0)
     time: Timestamp = 0
     folders: Annotated[tuple[tuple[str, Dot], ...], Meta(max_length=MAX_FOLDERS)] = ()
-    folder_keys: Annotated[tuple[Hash, ...], Meta(max_length=MAX_FOLDER_KEYS), Since(2)] = ()
+    folder_keys: Annotated[tuple[Hash, ...], Meta(max_length=MAX_FOLDER_KEYS)] = ()
 
     def __repr__(self) -> str:
         return f"WorkspaceState(dot={self.dot})"

@@ -12,7 +12,7 @@ import secrets
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -49,7 +49,7 @@ from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
 AUTOSAVE_PREFIX: Final = "workspace/"
@@ -60,7 +60,7 @@ class LocalWorkspace(Record):
 
     state: WorkspaceState
     is_stored: bool
-    erasure_stamp: Annotated[Count, Since(2)] = 0
+    erasure_stamp: Count = 0
 
     @property
     def is_only_copy(self) -> bool:
@@ -226,7 +226,7 @@ class Workspace:
             if not merged.clock or not all(map(merged.has_seen, state.clock)):
                 merged = await asyncio.to_thread(merge, merged, state, self._next_dot(), now)
         keyed = merged.with_folder_keys([self._folder_key()])
-        if keyed != merged and self.session.supports(keyed):
+        if keyed != merged:
             return keyed.advance(keyed.files, self._next_dot(), keyed.time)
         return merged
 

@@ -21,7 +21,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.schema import Title
 from lms_desktop.text.folding import fold_text
-from lms_desktop.wire import Number, values_since
+from lms_desktop.wire import Number
 
 MAX_ITEMS: Final = 5_000
 MODEL_FILE: Final = "lms-desktop/course.json"
@@ -32,7 +32,6 @@ class CourseFileError(UserFacingError):
     """An export, or one item in it, cannot be read."""
 
 
-@values_since(DISCUSSION=2)
 class Kind(StrEnum):
     """The type of course item that an imported item becomes. `OTHER` is unsupported and always skipped."""
 

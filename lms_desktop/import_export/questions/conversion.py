@@ -43,13 +43,7 @@ class ConvertedItem(NamedTuple):
 
 
 def content_key(item: QuizItem) -> bytes:
-    """Return a hash that is equal for copies of a question, whatever their names, categories and points.
-
-    Numeric settings are hashed in the form that rules version 1 can store. A question that was imported
-    before a school's update is therefore still recognised afterwards, unless the new import adds hints.
-    """
-    item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
-    item = replace(item, hints=at_version(item.hints, 2))  # Sub-questions have numeric settings too.
+    """Return a hash that is equal for copies of a question, whatever their names, categories and points."""
     return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
 
 
@@ -91,21 +85,9 @@ def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem |
     def simplify(body: Numeric, _blank: int) -> Numeric:
         if body.form != "any":
             notes.append(_("Any form of the number is accepted, such as 56/7 for 8."))
-        if rules_version >= 2:
-            return at_version(body, rules_version)
-        if any(answer.is_relative for answer in body.answers):
-            notes.append(_("A tolerance in percent became a fixed one."))
-        if body.significant_figures:
-            notes.append(_("Significant figures became a tolerance, and are not counted."))
-        if body.percent_is_hundredths:
-            notes.append(_("Answers with a percent sign will need review."))
-        return body.with_ranges_only()
+        return at_version(body, rules_version)
 
-    if rules_version >= 2:
-        simplified = replace(item, hints=at_version(item.hints, rules_version))
-    else:
-        simplified = replace(item.without_hints().with_attribution_in_text(), skills=())
-        notes += _describe_lost_practice_fields(item)
+    simplified = replace(item, hints=at_version(item.hints, rules_version))
     simplified = map_numeric(simplified, simplify)
     advice = _("Update every computer in the school to keep all of its settings.")
     if required_version(simplified) > rules_version:

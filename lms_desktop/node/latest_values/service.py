@@ -39,7 +39,6 @@ from lms_desktop.protocol.latest_values import (
 from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import active_signing_key, list_signing_keys_of
-from lms_desktop.school.rules import active_rules_version
 from lms_desktop.trust.latest_value import KEEP_TTL_S, LatestValue
 from lms_desktop.trust.manifest import Manifest
 from lms_desktop.wire import InvalidDataError, WireError
@@ -219,7 +218,7 @@ class LatestValueService:
 
     async def _keep_last_save(self, value: LatestValue, times: ValueTimes) -> None:
         """Quarantine and replicate the work that a window saves as it signs out after losing access."""
-        if value.is_work and active_rules_version(self._host.ledger.db) >= 3:
+        if value.is_work:
             status = await self._quarantine(value, times, self._host.machine, self._has_blobs)
             if status is PutStatus.STORED:
                 self._replicate(value, 0)
@@ -272,8 +271,7 @@ class LatestValueService:
         db = self._host.ledger.db
         key = active_signing_key(db, person)
         former_keys = []
-        if active_rules_version(db) >= (2 if key else 3):
-            former_keys = [row.signing for row in list_signing_keys_of(db, (person,)) if row.signing != key]
+        former_keys = [row.signing for row in list_signing_keys_of(db, (person,)) if row.signing != key]
         (erasure,) = list_last_erasures(db, (person,))
         return _Author(key, former_keys, erasure)
 
@@ -385,11 +383,7 @@ class LatestValueService:
         host = self._host
         work = [info for info in self._store.contents() or [] if info.ttl_s == KEEP_TTL_S]
         primaries = self._replicator.replicas()[:PRIMARY_REPLICAS]
-        if active_rules_version(host.ledger.db) < 2:
-            # Nodes of version 0.1.0 expire their copies. They fetch a renewed one again.
-            now = host.clock.utc_ms()
-            await self._store.renew([info for info in work if now - info.times.written > KEEP_TTL_S * 1000])
-        elif host.machine not in primaries and not host.ledger.is_storage_node(host.machine):
+        if host.machine not in primaries and not host.ledger.is_storage_node(host.machine):
             await self._hand_over(
                 [
                     info

@@ -28,7 +28,6 @@ from lms_desktop.protocol.tutor import (
     VectorsRead,
 )
 from lms_desktop.school.machines.machines import gpu_host_ids, storage_node_ids
-from lms_desktop.school.rules import active_rules_version
 
 MAX_OPEN_READS: Final = 64
 DEMAND_S: Final = 120.0
@@ -87,8 +86,6 @@ class VectorSharing:
             self.resolve(VectorsRead(number, _PENDING))
 
     def _sources(self) -> list[int]:
-        if active_rules_version(self._db) < GetVectors.SINCE:
-            return []
         return list(dict.fromkeys(sorted(gpu_host_ids(self._db)) + sorted(storage_node_ids(self._db))))
 
     def _earlier_sources(self) -> list[int]:

@@ -17,9 +17,9 @@ from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RecordContent, RecordPolicy, RecordRow, RecordSave, get_records
-from lms_desktop.school.rules import CommandContext, active_rules_version, require, select_int
+from lms_desktop.school.rules import CommandContext, require, select_int
 from lms_desktop.school.schema import Database, Number, Numbers, Timestamp, length_range
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 
 MAX_LESSONS: Final = 10_000
 MAX_LESSONS_PER_DAY: Final = 99
@@ -76,7 +76,7 @@ class LessonChange(RecordContent):
 
     TYPE = "attendance"
     POLICY = RecordPolicy(
-        N_("Attendance"), Changes.ATTENDANCE, versions=MAX_SAVES_PER_LESSON, max_slots=MAX_LESSONS, since=2
+        N_("Attendance"), Changes.ATTENDANCE, versions=MAX_SAVES_PER_LESSON, max_slots=MAX_LESSONS
     )
     MERGED = True
     OUTLIVES_AUTHOR = True
@@ -138,7 +138,7 @@ class AttendeeRow(Row):
     username: str
     left_at: int | None
     gaps: Absences
-    first_roster: Annotated[int, Since(3)] = 0
+    first_roster: int = 0
 
 
 @query
@@ -152,7 +152,7 @@ def list_attendees(db: Database, course: int) -> list[AttendeeRow]:
     def dates(row: dict[str, Any]) -> dict[str, Any]:
         gaps = list(gaps_between(msgspec.json.decode(row["periods"], type=Absences)))
         left_at = gaps.pop()[0] if gaps[-1][1] == OPEN else None
-        first_roster = first_roster_time(db, course) if active_rules_version(db) >= 3 else 0
+        first_roster = first_roster_time(db, course)
         return {"left_at": left_at, "gaps": tuple(gaps), "first_roster": first_roster}
 
     return fetch_rows(AttendeeRow, db.execute(sql, (course,)), dates)

@@ -52,7 +52,6 @@ CREATE TABLE IF NOT EXISTS school_lesson_ends (
     700,
     N_("{who} tried to end a lesson."),
     N_("{who} ended a lesson in “{course}”."),
-    since=3,
 )
 def _apply_lesson_end(db: Database, command: LessonEnd, ctx: CommandContext) -> RuleResult:
     require_active_course(db, command.course)

@@ -21,7 +21,6 @@ from lms_desktop.school.paper.placements import STUDENT_SCANS_SQL
 from lms_desktop.school.people.erasures import (
     Departure,
     erasure_mark,
-    note_unmarked_erasure,
     require_not_returned,
     schedule_erasure,
     scheduled_erasures,
@@ -36,7 +35,6 @@ from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
     RuleResult,
-    active_rules_version,
     execute_for_entries,
     get_principal,
     is_erasable,
@@ -229,10 +227,7 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
         return RuleResult(effects, ~Changes.NOTHING if has_work else Changes.ERASED, audited=False)
     if command.person is not None:
         end_grants(db, "person", command.person)
-        if active_rules_version(db) >= 2:
-            _mark_erasure(db, command.person, ctx)
-        else:
-            note_unmarked_erasure(db, command.person)
+        _mark_erasure(db, command.person, ctx)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason
     )

@@ -19,7 +19,7 @@ from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.quizzes.quiz_records import QuizMark
 from lms_desktop.school.records import RECORD_TYPES, RecordSave
 from lms_desktop.school.report_cards.term_reports import TermDraft
-from lms_desktop.school.rules import CommandContext, RuleResult, active_rules_version, rule, select_int
+from lms_desktop.school.rules import CommandContext, RuleResult, rule, select_int
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
 
 _GRADING_RECORDS: Final = (LessonChange, ManualGrade, QuizMark, TermDraft, AnnotationBatch)
@@ -71,10 +71,7 @@ def hold_change(db: Database, course: int, code: int, ctx: CommandContext, *, is
     For the same reason, a grade or attendance mark (`is_grading`) is held if its course has been archived.
     """
     is_late = is_grading and code == Outcome.COURSE_ARCHIVED
-    if (
-        not (is_late or code in (Outcome.BAD_SIGNATURE, Outcome.AUTHOR_INACTIVE))
-        or active_rules_version(db) < 3
-    ):
+    if not (is_late or code in (Outcome.BAD_SIGNATURE, Outcome.AUTHOR_INACTIVE)):
         return False
     sql = """
         SELECT count(*) FROM school_staff_wrapped_keys
@@ -95,7 +92,6 @@ def hold_change(db: Database, course: int, code: int, ctx: CommandContext, *, is
     N_("{who} tried to decide on held changes."),
     N_("{who} discarded held changes in “{course}”."),
     N_("{who} accepted a held change in “{course}”."),
-    since=3,
 )
 def _apply_held_changes_decide(db: Database, command: HeldChangesDecide, ctx: CommandContext) -> RuleResult:
     """Record the decision, even in an archived course. An author is told if a colleague discards her work."""

@@ -4,7 +4,7 @@ Only a command that one of its author's keys signed is recorded. Like the audit 
 row per log entry, and nothing that a purge would remove.
 """
 
-from typing import Annotated, Final
+from typing import Final
 
 from msgspec.structs import astuple, replace
 
@@ -43,7 +43,6 @@ from lms_desktop.school.schema import Command, Database, Number, Timestamp, Trai
 from lms_desktop.school.submissions.rejected_work import keep_rejected_submission
 from lms_desktop.school.submissions.submission_status import supersedes_rejected_sql
 from lms_desktop.school.submissions.submissions import Submission, require_listed_assignment
-from lms_desktop.wire import Since
 
 MAX_REJECTION_ROWS: Final = 1_000
 
@@ -186,7 +185,7 @@ def _recordable_command(db: Database, kind: int, body: bytes, code: int) -> Comm
     is_final = code == Outcome.BAD_SIGNATURE or code not in SEQ_NOT_CONSUMED
     version = active_rules_version(db)
     spec = COMMAND_SPECS.get(kind)
-    if not is_final or version < 2 or spec is None or version < spec.command.SINCE:
+    if not is_final or spec is None or version < spec.command.SINCE:
         return None
     try:
         return decode_command(db, spec.command, body)
@@ -245,7 +244,6 @@ def is_kept_submission(db: Database, submission: int, manifest: bytes) -> bool:
     560,
     N_("{who} tried to clear a notice."),
     N_("{who} cleared a notice."),
-    since=2,
 )
 def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandContext) -> RuleResult:
     sql = """
@@ -270,7 +268,6 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
     561,
     N_("{who} tried to dismiss a rejected submission."),
     N_("{who} dismissed a rejected submission by {person} in “{course}”."),
-    since=2,
 )
 def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: CommandContext) -> RuleResult:
     """Dismiss a rejected submission, even in an archived course.
@@ -308,7 +305,6 @@ def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: Com
     562,
     N_("{who} tried to report work that could not be sent."),
     N_("{who} could not send work in “{course}”."),
-    since=2,
 )
 def _apply_unsent_work_report(db: Database, command: UnsentWorkReport, ctx: CommandContext) -> RuleResult:
     course, _current = find_assignment(db, command.assignment) or (0, 0)
@@ -372,7 +368,7 @@ class RejectionRow(Row):
     is_dismissed: bool
     is_resolved: bool
     record_type: str
-    review: Annotated[int, Since(3)] = 0
+    review: int = 0
 
 
 _IS_STUDENT_WORK = (

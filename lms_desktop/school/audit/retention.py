@@ -37,7 +37,6 @@ CREATE TABLE IF NOT EXISTS school_retention (id INTEGER PRIMARY KEY, months INTE
     N_("{who} tried to change the retention period."),
     N_("{who} removed the retention period."),
     N_("{who} changed the retention period. Months: {subject}"),
-    since=2,
 )
 def _apply_retention_set(db: Database, command: RetentionSet, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)

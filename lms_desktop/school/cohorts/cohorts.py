@@ -51,7 +51,7 @@ from lms_desktop.school.years import (
     resolve_year,
     year_of_cohort,
 )
-from lms_desktop.wire import Count, Since
+from lms_desktop.wire import Count
 
 _People = Annotated[tuple[Number, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -66,7 +66,7 @@ class CohortSave(Command):
     title: Title
     added: _People
     removed: _People
-    year: Annotated[Count, Since(3)] = 0
+    year: Count = 0
 
 
 class CohortCreate(CohortSave):
@@ -240,7 +240,6 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
     N_("{who} tried to edit a class."),
     N_("{who} saved the class “{subject}” with {people}."),
     erase=column_eraser("school_cohorts", title=ERASED_TEXT),
-    since=3,
 )
 def _apply_cohort_create(db: Database, command: CohortCreate, ctx: CommandContext) -> RuleResult:
     require(command.cohort is None, Outcome.INVALID)
@@ -293,7 +292,7 @@ class CohortRow(Row):
     title: str
     members: Numbers
     courses: Numbers
-    year: Annotated[int, Since(3)] = 0
+    year: int = 0
 
 
 @query

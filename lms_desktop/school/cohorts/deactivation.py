@@ -6,6 +6,7 @@ finished years do not change.
 
 from msgspec.structs import replace
 
+from lms_desktop.i18n import N_
 from lms_desktop.school.cohorts.cohorts import enrol_through_cohort, linked_courses
 from lms_desktop.school.courses.courses import add_enrolments, end_enrolments, list_groups
 from lms_desktop.school.courses.memberships import close_periods, list_membership_periods, open_periods
@@ -28,8 +29,14 @@ _IN_RUNNING_COURSE = f"""CROSS JOIN school_courses c ON c.course = e.course
     WHERE e.student = ? AND NOT c.archived AND NOT {course_finished_sql("e.course")}"""
 
 
-@rule(PersonSetActive, since=3)
-def _apply_person_set_active_v3(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
+@rule(
+    PersonSetActive,
+    5,
+    N_("{who} tried to activate or deactivate an account."),
+    N_("{who} deactivated the account of {person}."),
+    N_("{who} reactivated the account of {person}."),
+)
+def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
     was_active = select_int(
         db, "SELECT total(active) FROM school_principals WHERE number = ?", (command.person,)
     )

@@ -39,7 +39,6 @@ class MembershipCorrect(Command):
     N_("{who} tried to correct a student's dates of joining and leaving."),
     N_("{who} corrected the dates of {person} in “{course}”."),
     N_("{who} corrected the dates of {person} in the class “{subject}”."),
-    since=3,
 )
 def _apply_membership_correct(db: Database, command: MembershipCorrect, ctx: CommandContext) -> RuleResult:
     owner = command.owner

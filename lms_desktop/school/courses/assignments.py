@@ -30,7 +30,6 @@ from lms_desktop.school.rules import (
     CommandContext,
     Effects,
     RuleResult,
-    active_rules_version,
     column_eraser,
     insert,
     register_tables,
@@ -57,7 +56,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.wire import Record, Since, encode, values_since
+from lms_desktop.wire import Record, encode
 
 FileNames = Annotated[
     tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
@@ -84,7 +83,6 @@ class GradingType(IntEnum):
     """There are no points possible, and it does not count towards the course total."""
 
 
-@values_since(NONE=2, DISCUSSION=2, PAPER=2)
 class SubmissionType(IntEnum):
     """What the app asks students for. A typed answer is submitted as a text file."""
 
@@ -167,10 +165,10 @@ class Assignment(Record):
     submission_type: SubmissionType = SubmissionType.FILES
     scale: PointScale = UNSCALED
     selected_only: bool = False
-    opens: Annotated[Timestamp | None, Since(2)] = None
-    closes: Annotated[Timestamp | None, Since(2)] = None
-    topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
-    allows_partners: Annotated[bool, Since(3)] = False
+    opens: Timestamp | None = None
+    closes: Timestamp | None = None
+    topic_mode: TopicMode = TopicMode.OPEN
+    allows_partners: bool = False
 
     @property
     def expects_work(self) -> bool:
@@ -425,7 +423,6 @@ def _erase_publication(db: Database, positions: Sequence[int]) -> None:
 def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
     _require_ordered_dates(command.content)
     quiz = command.quiz
-    require(quiz is None or command.draft is None or active_rules_version(db) >= 2, Outcome.INVALID)
     require(quiz is None or command.content.kind.can_be_quiz, Outcome.INVALID)
     if quiz is not None and command.content.kind.hides_questions:
         _require_printable(quiz)

@@ -58,7 +58,7 @@ from lms_desktop.school.years import (
     years_of_course,
 )
 from lms_desktop.trust.primitives import is_valid_encryption_key
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -89,7 +89,7 @@ class KeyGeneration(Record):
     wrapped_for_parent: WrappedKey
     predecessor: WrappedKeyBytes | None
     signature: Annotated[bytes, length_range(0, 64)] = b""
-    keyless: Annotated[tuple[Number, ...], length_range(0, limits.MAX_STAFF), Since(3)] = ()
+    keyless: Annotated[tuple[Number, ...], length_range(0, limits.MAX_STAFF)] = ()
 
     @property
     def members(self) -> tuple[int, ...]:
@@ -109,7 +109,7 @@ class Course(Record):
     code: Annotated[str, single_line(limits.MAX_COURSE_CODE_LENGTH, allow_empty=True), Erasable("")]
     description: Text
     colour: Annotated[int, Meta(ge=0, lt=limits.COURSE_COLOURS)] | None = None
-    locale: Annotated[LocaleTag, Since(2)] = ""
+    locale: LocaleTag = ""
 
 
 class CourseCreate(Command):
@@ -123,7 +123,7 @@ class CourseCreate(Command):
     content: Course
     generation: KeyGeneration
     copy_of: Number | None = None
-    year: Annotated[Count, Since(3)] = 0
+    year: Count = 0
 
 
 class CourseEdit(Command):
@@ -312,9 +312,8 @@ def reject_keyless_staff(db: Database, course: int, ctx: CommandContext) -> None
     Call this for commands that change who can read existing work. Such an author may be whoever redeemed a
     teacher's invitation, and colleagues' apps would wrap the work for the readers whom they name.
     """
-    if active_rules_version(db) >= 3:
-        sql = f"SELECT 1 FROM school_staff s WHERE s.course = ? AND s.person = ? AND NOT {HOLDS_KEY_SQL}"
-        require(db.execute(sql, (course, ctx.author)).fetchone() is None, Outcome.NOT_KEY_HOLDER)
+    sql = f"SELECT 1 FROM school_staff s WHERE s.course = ? AND s.person = ? AND NOT {HOLDS_KEY_SQL}"
+    require(db.execute(sql, (course, ctx.author)).fetchone() is None, Outcome.NOT_KEY_HOLDER)
 
 
 def teaches_student_sql(student: str) -> str:
@@ -413,7 +412,7 @@ def next_generation_number(previous: int, epoch: EpochRow, rules_version: int) -
     therefore continues at the timestamp of the new epoch. The epoch's own number would repeat if one backup
     were restored twice.
     """
-    if epoch.epoch == 1 or rules_version < 3:
+    if epoch.epoch == 1:
         return previous + 1
     return max(previous + 1, epoch.timestamp)
 
@@ -531,9 +530,8 @@ def apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext
         position=ctx.index,
     )
     _add_generation(db, course, command.generation, ctx.author)
-    if active_rules_version(db) >= 2:
-        sql = "INSERT INTO school_late_defaults SELECT ?, zone, ? FROM school_settings"
-        db.execute(sql, (course, bool(year_id)))
+    sql = "INSERT INTO school_late_defaults SELECT ?, zone, ? FROM school_settings"
+    db.execute(sql, (course, bool(year_id)))
     if year_id:
         insert(db, "school_course_years", course=course, year=year_id)
     if command.copy_of and is_staff(db, command.copy_of, ctx.author):
@@ -749,14 +747,14 @@ class CourseRow(Row):
     students: int
     materials: int
     assignments: int
-    school_locale: Annotated[str, Since(2)] = ""
-    years: Annotated[YearIds, Since(3)] = ()
-    year_name: Annotated[str, Since(3)] = ""
-    year_start: Annotated[int, Since(3)] = 0
-    finished: Annotated[bool, Since(3)] = False
-    is_cumulative: Annotated[bool, Since(3)] = False
-    is_class_page: Annotated[bool, Since(3)] = False
-    is_keeper: Annotated[bool, Since(3)] = False
+    school_locale: str = ""
+    years: YearIds = ()
+    year_name: str = ""
+    year_start: int = 0
+    finished: bool = False
+    is_cumulative: bool = False
+    is_class_page: bool = False
+    is_keeper: bool = False
 
     @property
     def locale(self) -> Locale:
@@ -818,7 +816,7 @@ class StaffKeyRow(Row):
     rules_version: int
     signature: bytes
     erasure_stamp: ErasureStamp = 0
-    is_provisional: Annotated[bool, Since(3)] = False
+    is_provisional: bool = False
 
 
 class KeyGenerationRow(Row):
@@ -834,8 +832,8 @@ class KeyGenerationRow(Row):
     parent_generation: int
     wrapped_for_parent: bytes
     predecessor: bytes | None
-    is_repaired: Annotated[bool, Since(3)] = False
-    recovered: Annotated[bytes, Since(3)] = b""
+    is_repaired: bool = False
+    recovered: bytes = b""
 
 
 class StaffWrappedKeyRow(Row):
@@ -861,8 +859,7 @@ SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
         WHERE s.course = c.course AND s.person = :person AND s."group" <> 0) AS is_assistant,
     EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = c.course AND e.student = :person AND e.active) AS is_student,
-    (SELECT rules_version >= 3 FROM school_settings)
-        AND (c.course IN school_class_pages OR c.course IN (SELECT course FROM school_tutor_group_history))
+    (c.course IN school_class_pages OR c.course IN (SELECT course FROM school_tutor_group_history))
         AND NOT EXISTS (SELECT 1 FROM school_materials m WHERE m.course = c.course)
         AND NOT EXISTS (SELECT 1 FROM school_assignments a WHERE a.course = c.course)
         AND (c.course IN school_class_pages -- Its drafts can only be announcements.

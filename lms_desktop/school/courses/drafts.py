@@ -42,7 +42,6 @@ from lms_desktop.school.rules import (
     PrincipalKind,
     RuleResult,
     RuleViolationError,
-    active_rules_version,
     get_principal,
     insert,
     register_tables,
@@ -68,7 +67,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
-from lms_desktop.wire import Record, Since, encode
+from lms_desktop.wire import Record, encode
 
 _COMMITMENT_TAG = domain_tag("planned")
 
@@ -95,7 +94,7 @@ class DraftContent(ItemPlaintext):
     content: bytes
     nonce: Hash
     key: Hash
-    quiz: Annotated[QuizDefinition | None, Since(2)] = None
+    quiz: QuizDefinition | None = None
 
     def file_key(self, course: int) -> FileKey:
         """Return the key for the attachments. It survives edits, so they need not be encrypted again."""
@@ -170,12 +169,12 @@ class DraftReference(Record):
 
     draft: Number
     nonce: ContentHash
-    secret: Annotated[Hash | None, Since(2)] = None
+    secret: Hash | None = None
 
 
 def draft_reference(draft: int, payload: DraftContent, rules_version: int) -> DraftReference:
     """Build the `DraftReference` for a publish command. It includes the embargo secret from version 2 on."""
-    return DraftReference(draft, payload.nonce, embargo_secret(payload.nonce) if rules_version >= 2 else None)
+    return DraftReference(draft, payload.nonce, (embargo_secret(payload.nonce)))
 
 
 register_tables(f"""
@@ -297,7 +296,6 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
         if row is not None:
             quiz_sql = "SELECT 1 FROM school_assignments WHERE assignment = ? AND quiz IS NOT NULL"
             is_quiz = db.execute(quiz_sql, (item,)).fetchone() is not None
-            require(not is_quiz or active_rules_version(db) >= 2, Outcome.QUIZ_PUBLISHED)
             sql = _QUIZ_ACTIVITY if is_quiz else activity_sql
             require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, sql, {"id": item, "course": course})
             require_no_scans(db, item)

@@ -183,7 +183,6 @@ def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
     59,
     N_("{who} tried to rotate a course's keys."),
     N_("{who} rotated the keys of “{course}”."),
-    since=3,
 )
 def _apply_course_rotate_key(db: Database, command: CourseRotateKey, ctx: CommandContext) -> RuleResult:
     require(ctx.author in list_key_holders(db, command.course), Outcome.NOT_STAFF)
@@ -204,7 +203,6 @@ def _apply_course_rotate_key(db: Database, command: CourseRotateKey, ctx: Comman
     723,
     N_("{who} tried to repair a course's keys."),
     N_("{who} repaired the keys of “{course}” with the recovery kit, and updated its staff ({people})."),
-    since=3,
 )
 def _apply_course_repair_keys(db: Database, command: CourseRepairKeys, ctx: CommandContext) -> RuleResult:
     require_recovery_signature(db, command.proof_message(ctx.cluster_id), command.proof)

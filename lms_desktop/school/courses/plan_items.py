@@ -1,7 +1,6 @@
 """What the course plan lists about each item, without the text of pages and instructions."""
 
 from enum import IntEnum
-from typing import Annotated
 
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.courses.materials import Material
@@ -11,10 +10,9 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.schema import Database
-from lms_desktop.wire import Since, decode, values_since
+from lms_desktop.wire import decode
 
 
-@values_since(DISCUSSION=2)
 class ItemKind(IntEnum):
     SECTION = 0
     SUBHEADING = 1
@@ -49,10 +47,10 @@ class ItemSummary(Row):
     points: int = 0
     grading: GradingType = GradingType.POINTS
     selected_only: bool = False
-    opens: Annotated[int | None, Since(2)] = None
-    closes: Annotated[int | None, Since(2)] = None
-    expects_work: Annotated[bool, Since(2)] = True
-    is_on_paper: Annotated[bool, Since(2)] = False
+    opens: int | None = None
+    closes: int | None = None
+    expects_work: bool = True
+    is_on_paper: bool = False
 
     @property
     def work_kind(self) -> WorkKind:

@@ -7,7 +7,7 @@ from msgspec import Meta
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school import limits
 from lms_desktop.school.schema import ContentHash, FileSize
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 
 class QuizDefinition(Record):
@@ -26,4 +26,4 @@ class QuizDefinition(Record):
     manifest: ContentHash
     size: FileSize
     key: ContentHash | None
-    key_slot: Annotated[int, Meta(ge=0, le=limits.MAX_NUMBER), Since(2)] = 0
+    key_slot: Annotated[int, Meta(ge=0, le=limits.MAX_NUMBER)] = 0

@@ -53,7 +53,6 @@ class TopicKeyContent(ItemPlaintext):
     """An empty plaintext. The key that encrypts this item serves as a discussion's topic key."""
 
     TYPE = "topic-key"
-    SINCE = 2
 
 
 class TopicKeyCreate(Command):
@@ -125,7 +124,6 @@ def is_holder(db: Database, key: int, holder: int) -> bool:
     N_("{who} tried to give a class access to a discussion."),
     N_("{who} gave the class access to a discussion in “{course}”."),
     erase=erase_items,
-    since=2,
 )
 def _apply_topic_key_create(db: Database, command: TopicKeyCreate, ctx: CommandContext) -> RuleResult:
     course = command.course
@@ -165,7 +163,6 @@ def _validate_holder(db: Database, course: int, entry: HolderKey) -> None:
     581,
     N_("{who} tried to give a class access to a discussion."),
     N_("{who} gave the class access to a discussion in “{course}”."),
-    since=2,
 )
 def _apply_topic_key_share(db: Database, command: TopicKeyShare, ctx: CommandContext) -> RuleResult:
     """Record the new holders of a topic key, even a student who has just left the course.

@@ -90,7 +90,6 @@ def _set_hidden(db: Database, posts: list[int], *, hidden: bool) -> None:
     N_("{who} tried to hide or unhide posts in a discussion."),
     N_("{who} unhid posts in the discussion “{subject}” in “{course}”."),
     N_("{who} hid posts in the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_post_hide(db: Database, command: TopicPostHide, ctx: CommandContext) -> RuleResult:
     assignment = require_topic(db, command.assignment).assignment
@@ -110,7 +109,6 @@ def _apply_topic_post_hide(db: Database, command: TopicPostHide, ctx: CommandCon
     N_("{who} unmuted {person} in the discussion “{subject}” in “{course}”."),
     N_("{who} muted {person} in the discussion “{subject}” in “{course}”."),
     N_("{who} muted {person} and hid their posts in the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_mute(db: Database, command: TopicMute, ctx: CommandContext) -> RuleResult:
     assignment = require_topic(db, command.assignment).assignment
@@ -142,7 +140,6 @@ def _apply_topic_mute(db: Database, command: TopicMute, ctx: CommandContext) -> 
     589,
     N_("{who} tried to reveal the posts of a discussion."),
     N_("{who} revealed the posts of the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_reveal(db: Database, command: TopicReveal, ctx: CommandContext) -> RuleResult:
     topic = require_topic(db, command.assignment)
@@ -164,7 +161,6 @@ def _apply_topic_reveal(db: Database, command: TopicReveal, ctx: CommandContext)
     590,
     N_("{who} tried to report a post in a discussion."),
     N_("{who} reported a post in the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_post_report(db: Database, command: TopicPostReport, ctx: CommandContext) -> RuleResult:
     """Record a student's report of a post, even if the student is muted or the topic is locked."""
@@ -194,7 +190,6 @@ def _apply_topic_post_report(db: Database, command: TopicPostReport, ctx: Comman
     591,
     N_("{who} tried to dismiss a report about a post."),
     N_("{who} dismissed a report about a post in the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_report_dismiss(db: Database, command: TopicReportDismiss, ctx: CommandContext) -> RuleResult:
     assignment = require_topic(db, command.assignment).assignment

@@ -50,7 +50,6 @@ class TopicPostContent(ItemPlaintext):
     """The plaintext of one version of a post. The text is plain, without markup."""
 
     TYPE = "topic-post"
-    SINCE = 2
 
     text: Annotated[str, Meta(max_length=limits.MAX_TOPIC_POST_LENGTH)]
 
@@ -227,13 +226,14 @@ def _store_version(
     N_("{who} tried to post in a discussion."),
     N_("{who} posted in the discussion “{subject}” in “{course}”."),
     erase=erase_items,
-    since=2,
 )
 def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> RuleResult:
     topic = require_topic(db, command.assignment)
     arrival = _validate_version(db, topic, command, ctx)
     if command.parent is not None:
         parent = require_post(db, command.assignment, command.parent)
+        if is_enrolled(db, topic.assignment.course, ctx.author):
+            _require_visible_to_class(db, parent.post, is_hidden=parent.is_hidden)
         require(parent.post == command.parent and parent.parent is None, Outcome.UNKNOWN_POST)
     post = ctx.record_id
     is_shared = _store_version(db, topic, command, ctx, post=post, arrival=arrival)
@@ -257,18 +257,12 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
     return topic.assignment.rule_result((post, is_shared), changes, student=None if is_shared else ctx.author)
 
 
-@rule(TopicPost, since=3)
-def _apply_topic_post_v3(db: Database, command: TopicPost, ctx: CommandContext) -> RuleResult:
-    """Also reject a student's reply to a post that staff keep from the class."""
-    course = require_topic(db, command.assignment).assignment.course
-    if command.parent is not None and is_enrolled(db, course, ctx.author):
-        parent = require_post(db, command.assignment, command.parent)
-        require(not parent.is_hidden, Outcome.PARENT_HIDDEN)
-        # While an edit waits for approval, the class still sees the earlier version and may reply to it.
-        sql = "SELECT version FROM school_topic_versions WHERE post = ?"
-        versions = db.execute(sql, (parent.post,)).fetchall()
-        require(not all(_is_held(db, version) for (version,) in versions), Outcome.PARENT_HELD)
-    return _apply_topic_post(db, command, ctx)
+def _require_visible_to_class(db: Database, post: int, *, is_hidden: bool) -> None:
+    """Reject a student's reply to a post that staff keep from the class."""
+    require(not is_hidden, Outcome.PARENT_HIDDEN)
+    # While an edit waits for approval, the class still sees the earlier version and may reply to it.
+    versions = db.execute("SELECT version FROM school_topic_versions WHERE post = ?", (post,)).fetchall()
+    require(not all(_is_held(db, version) for (version,) in versions), Outcome.PARENT_HELD)
 
 
 @rule(
@@ -277,7 +271,6 @@ def _apply_topic_post_v3(db: Database, command: TopicPost, ctx: CommandContext) 
     N_("{who} tried to edit a post in a discussion."),
     N_("{who} edited their post in the discussion “{subject}” in “{course}”."),
     erase=erase_items,
-    since=2,
 )
 def _apply_topic_post_edit(db: Database, command: TopicPostEdit, ctx: CommandContext) -> RuleResult:
     topic = require_topic(db, command.assignment)
@@ -332,7 +325,6 @@ def _share_versions(
     584,
     N_("{who} tried to give a class access to a discussion."),
     N_("{who} gave the class access to a discussion in “{course}”."),
-    since=2,
 )
 def _apply_topic_post_share(db: Database, command: TopicPostShare, ctx: CommandContext) -> RuleResult:
     return _share_versions(db, command, ctx, approve=False)
@@ -343,7 +335,6 @@ def _apply_topic_post_share(db: Database, command: TopicPostShare, ctx: CommandC
     585,
     N_("{who} tried to approve posts in a discussion."),
     N_("{who} approved posts in the discussion “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_topic_post_approve(db: Database, command: TopicPostApprove, ctx: CommandContext) -> RuleResult:
     return _share_versions(db, command, ctx, approve=True)
@@ -354,7 +345,6 @@ def _apply_topic_post_approve(db: Database, command: TopicPostApprove, ctx: Comm
     586,
     N_("{who} tried to mark a reply as read."),
     N_("{who} read a reply."),
-    since=2,
 )
 def _apply_topic_replies_seen(db: Database, command: TopicRepliesSeen, ctx: CommandContext) -> RuleResult:
     course = require_topic(db, command.assignment).assignment.course

@@ -91,7 +91,6 @@ def find_year_overlap(years: Collection[SchoolYear]) -> tuple[SchoolYear, School
     760,
     N_("{who} tried to change the school calendar."),
     N_("{who} changed the school calendar."),
-    since=3,
 )
 def _apply_calendar_save(db: Database, command: CalendarSave, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -177,7 +176,6 @@ def _assign_years(db: Database, courses: Sequence[YearCourses], default_year: in
     N_("{who} tried to finish or reopen a school year."),
     N_("{who} reopened the school year {subject}."),
     N_("{who} finished the school year {subject}."),
-    since=3,
 )
 def _apply_year_finish(db: Database, command: YearFinish, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -203,7 +201,6 @@ def _apply_year_finish(db: Database, command: YearFinish, ctx: CommandContext) -
     762,
     N_("{who} tried to change the school years of a course."),
     N_("{who} changed the school years of “{course}”."),
-    since=3,
 )
 def _apply_course_set_years(db: Database, command: CourseSetYears, ctx: CommandContext) -> RuleResult:
     require_active_course(db, command.course)

@@ -17,7 +17,7 @@ from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Number, Numbers, Points, Title, length_range
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 
 
 class OfferedGrade(Record):
@@ -30,7 +30,7 @@ class OfferedGrade(Record):
     title: Title
     points: Points | None
     maximum: Points
-    missing: Annotated[bool, Since(2)] = False
+    missing: bool = False
 
 
 class GradeOffer(RecordContent):
@@ -69,7 +69,7 @@ class TransferOffer(GradeOffer):
     """
 
     TYPE = "transfer-offer"
-    POLICY = replace(GradeOffer.POLICY, since=2)
+    POLICY = replace(GradeOffer.POLICY)
 
     grades: Annotated[tuple[OfferedGrade, ...], length_range(0, MAX_ARRAY_ITEMS)]
     extra_percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)] = 0

@@ -1,6 +1,6 @@
 """The gradebook's records: grading schemes, manual columns and their grades, and overrides of totals."""
 
-from typing import Annotated, Final
+from typing import Final
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
@@ -18,7 +18,6 @@ from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
 from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
-from lms_desktop.wire import Since
 
 MAX_MANUAL_COLUMNS: Final = 500
 FINAL_OVERRIDE: Final = 0
@@ -50,7 +49,7 @@ class SchemeConflictClosed(RecordContent):
     """
 
     TYPE = "scheme-conflict-closed"
-    POLICY = RecordPolicy(N_("Review of a grading scheme"), Changes.GRADES, versions=1, since=2)
+    POLICY = RecordPolicy(N_("Review of a grading scheme"), Changes.GRADES, versions=1)
     OUTLIVES_AUTHOR = True
 
 
@@ -90,7 +89,7 @@ class LateDefaultRow(Row):
     """
 
     zone: str
-    follows_calendar: Annotated[bool, Since(3)] = False
+    follows_calendar: bool = False
 
 
 @query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE))
@@ -181,7 +180,6 @@ class TermOverride(ManualGrade):
         per_student=True,
         readers=Readers.RELEASED,
         versions=20,
-        since=2,
     )
 
 

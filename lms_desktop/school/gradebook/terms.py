@@ -66,7 +66,7 @@ CREATE TABLE IF NOT EXISTS school_terms (
 """)
 
 
-@rule(TermsSave, 167, N_("{who} tried to change the terms."), N_("{who} changed the terms."), since=2)
+@rule(TermsSave, 167, N_("{who} tried to change the terms."), N_("{who} changed the terms."))
 def _apply_terms_save(db: Database, command: TermsSave, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     check_terms(db, command.terms, list_years(db))

@@ -13,7 +13,7 @@ from lms_desktop.school.paper.placements import SCRIPT
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave, Writers
 from lms_desktop.school.rules import CommandContext, require_row
 from lms_desktop.school.schema import Database
-from lms_desktop.wire import Count, Since
+from lms_desktop.wire import Count
 
 AnnotationCopy = tuple[int, int]
 """Identifies one saved state of an annotation: (its batch's slot, its ID there)."""
@@ -44,7 +44,7 @@ class AnnotationBatch(RecordContent):
     submission: Count
     annotations: Annotated[tuple[Annotation, ...], Meta(max_length=5_000)]
     removed: Annotated[tuple[AnnotationCopy, ...], Meta(max_length=5_000)] = ()
-    script_page: Annotated[Count, Since(2)] = 0
+    script_page: Count = 0
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:

@@ -63,7 +63,7 @@ from lms_desktop.school.schema import (
 from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
 from lms_desktop.school.years import ALL_COURSES, AddedScope
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 
 class GradeDraft(Command):
@@ -86,8 +86,8 @@ class GradeDraft(Command):
     submission: Number | None
     content: EncryptedItem
     edited_at: Timestamp | None = None
-    declined: Annotated[Number | None, Since(2)] = None
-    is_copy: Annotated[bool, Since(3)] = False
+    declined: Number | None = None
+    is_copy: bool = False
 
 
 class GradeWrappedKey(Record):
@@ -117,7 +117,7 @@ class GradeCorrect(Command):
     submission: Number | None
     content: EncryptedItem
     edited_at: Timestamp | None = None
-    declined: Annotated[Number | None, Since(2)] = None
+    declined: Number | None = None
 
 
 class GradeFile(Command):
@@ -422,7 +422,7 @@ class GradeRow(EncryptedRow):
     superseded: bool
     position: int
     author_name: str
-    is_copy: Annotated[bool, Since(3)] = False
+    is_copy: bool = False
 
 
 class GradeFileRow(Row):

@@ -27,7 +27,7 @@ from lms_desktop.school.rules import (
 )
 from lms_desktop.school.schema import Command, Database, Number, Timestamp, Trait
 from lms_desktop.school.submissions.submission_status import get_current_records
-from lms_desktop.wire import Count, Since
+from lms_desktop.wire import Count
 
 MAX_REQUESTS = 40
 """The maximum number of regrade requests per student and assignment."""
@@ -53,7 +53,7 @@ class RegradeWindowSet(Command):
 
     assignment: Number
     until: Timestamp | None
-    days: Annotated[int, Meta(ge=0, le=MAX_WINDOW_DAYS), Since(2)] = 0
+    days: Annotated[int, Meta(ge=0, le=MAX_WINDOW_DAYS)] = 0
 
 
 class RegradeRequest(RecordContent):
@@ -79,7 +79,7 @@ class RegradeRequest(RecordContent):
     criterion: int | None
     title: _Message
     text: _Message
-    question: Annotated[Count | None, Since(2)] = None
+    question: Count | None = None
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
@@ -149,7 +149,7 @@ class RegradeWindowRow(Row):
     """When an assignment's regrade requests are accepted. ``until`` is 0 if ``days`` applies instead."""
 
     until: int
-    days: Annotated[int, Since(2)] = 0
+    days: int = 0
 
     def deadline(self, released_at: int) -> int:
         """Return the deadline for a regrade request about a grade released at `released_at`, in Unix ms."""

@@ -34,7 +34,7 @@ from lms_desktop.school.rules import (
 )
 from lms_desktop.school.schema import Command, Database, Number, Numbers, Trait, length_range
 from lms_desktop.school.years import ALL_COURSES, AddedScope, CourseScope, course_past_sql
-from lms_desktop.wire import Record, Since
+from lms_desktop.wire import Record
 
 MAX_REQUESTED_COURSES = 500
 REQUEST_LIFETIME_MS = 30 * DAY
@@ -199,7 +199,6 @@ def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext)
     830,
     N_("{who} tried to request access to work of a finished year."),
     N_("{who} requested access to their work of a finished year."),
-    since=3,
 )
 def _apply_rewrap_request(db: Database, command: RewrapRequest, ctx: CommandContext) -> RuleResult:
     sql = "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?"
@@ -244,7 +243,7 @@ class StaleStudentRow(Row):
     inviter_name: str
     invited: int
     is_inviter_trusted: bool
-    passphrase_changes: Annotated[int, Since(3)] = 0
+    passphrase_changes: int = 0
 
     @property
     def first_key(self) -> int:

@@ -55,11 +55,11 @@ from lms_desktop.school.schema import (
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.genesis import FirstMachine, Genesis
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
-from lms_desktop.wire import InvalidDataError, Since, WireError, decode
+from lms_desktop.wire import InvalidDataError, WireError, decode
 
 DEFAULT_IDLE_MINUTES: Final = 10
 MAX_IDLE_MINUTES: Final = 30
-IdleMinutes = Annotated[int, Meta(ge=1, le=MAX_IDLE_MINUTES), Since(3)]
+IdleMinutes = Annotated[int, Meta(ge=1, le=MAX_IDLE_MINUTES)]
 
 
 class Void(Command):
@@ -122,10 +122,10 @@ class SchoolEdit(Command):
     student_pins: bool = False
     safety_message: Annotated[str, multiline(limits.MAX_SAFETY_MESSAGE_LENGTH)] = ""
     sort_by_surname: bool = True
-    locale: Annotated[LocaleTag, Since(2)] = ""
+    locale: LocaleTag = ""
     student_idle_minutes: IdleMinutes = DEFAULT_IDLE_MINUTES
     staff_idle_minutes: IdleMinutes = DEFAULT_IDLE_MINUTES
-    keep_invitation_codes: Annotated[bool, Since(3)] = False
+    keep_invitation_codes: bool = False
 
 
 DEFAULT_SAFETY_MESSAGE: Final = N_(
@@ -326,7 +326,6 @@ def _apply_school_recovery(db: Database, command: SchoolRecovery, ctx: CommandCo
     N_("{who} tried to recover the school."),
     N_("{who} recovered the school from computer {subject} (epoch {number})."),
     signers=(PrincipalKind.KIT,),
-    since=3,
 )
 def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> RuleResult:
     """Start the epoch. All join tokens are revoked, because they point to machines that may be gone."""
@@ -479,7 +478,7 @@ def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -
         " AND t.name GLOB 'school_*'"
         " AND t.name NOT IN ('school_submission_status', 'school_clock_corrections')"
     ).fetchall()
-    clock_columns = _CLOCK_COLUMNS | {"archived_at"} if active_rules_version(db) >= 2 else _CLOCK_COLUMNS
+    clock_columns = _CLOCK_COLUMNS | {"archived_at"}
     for table, column in columns:
         if column in clock_columns:
             db.execute(f"UPDATE {table} SET {column} = {column} - ? WHERE {column} BETWEEN ? AND ?", span)
@@ -504,10 +503,10 @@ class SchoolRow(Row):
     awaits_roster: bool
     rules_version: int
     epoch: int
-    locale: Annotated[str, Since(2)] = ""
+    locale: str = ""
     student_idle_minutes: IdleMinutes = DEFAULT_IDLE_MINUTES
     staff_idle_minutes: IdleMinutes = DEFAULT_IDLE_MINUTES
-    keep_invitation_codes: Annotated[bool, Since(3)] = False
+    keep_invitation_codes: bool = False
 
 
 class ClockCorrectionRow(Row):

@@ -66,7 +66,7 @@ from lms_desktop.school.schema import (
 from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
 from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.trust.tutor_messages import FileIndex, MediaOffset
-from lms_desktop.wire import Record, Since, decode
+from lms_desktop.wire import Record, decode
 
 
 class Citation(Record):
@@ -261,7 +261,6 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
     N_("{who} tried to send a message to a student."),
     N_("{who} sent a message to {person} in “{course}”."),
     erase=erase_items,
-    since=2,
 )
 def _apply_staff_thread_create(db: Database, command: StaffThreadCreate, ctx: CommandContext) -> RuleResult:
     require_course_assignment(db, command.course, command.assignment)
@@ -582,9 +581,9 @@ class ThreadRow(EncryptedRow):
     posts: int
     last_timestamp: int
     unread: int
-    recipient: Annotated[int, Since(2)] = 0
-    sender_name: Annotated[str, Since(2)] = ""
-    seen: Annotated[int | None, Since(2)] = None
+    recipient: int = 0
+    sender_name: str = ""
+    seen: int | None = None
 
     @property
     def student(self) -> int:

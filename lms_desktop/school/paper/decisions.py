@@ -25,7 +25,6 @@ class ScriptDecision(RecordContent):
         per_student=True,
         writers=Writers.GRADERS,
         max_slots=MAX_QUESTIONS * MAX_PARTS,
-        since=2,
     )
 
     decision: BubbleDecision

@@ -181,7 +181,6 @@ _UPDATE: Final = """
     640,
     N_("{who} tried to sort scanned pages."),
     N_("{who} removed pages from confirmed scripts of “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
@@ -224,7 +223,6 @@ def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> Ru
     641,
     N_("{who} tried to delete scanned pages."),
     N_("{who} permanently deleted scanned pages of “{subject}” in “{course}”."),
-    since=2,
 )
 def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -> RuleResult:
     """Delete scanned pages, skipping those that are unknown or already deleted.

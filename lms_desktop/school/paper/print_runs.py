@@ -36,7 +36,6 @@ class PrintRun(RecordContent):
         readers=Readers.ASSISTANTS,
         versions=1,
         max_slots=MAX_PRINT_RUNS,
-        since=2,
     )
 
     run: RunId

@@ -43,7 +43,7 @@ class StoredScan(RecordContent):
     TYPE = SCANNED_PAGE
     OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
-        label=N_("Scanned page"), changes=Changes.PAPER, max_slots=MAX_PILE_PAGES, audited=False, since=2
+        label=N_("Scanned page"), changes=Changes.PAPER, max_slots=MAX_PILE_PAGES, audited=False
     )
 
     blob: RecordBlob
@@ -82,7 +82,6 @@ class LostPage(RecordContent):
         per_student=True,
         versions=1,
         max_slots=MAX_PAGES,
-        since=2,
     )
 
     code: PageCode

@@ -71,7 +71,6 @@ class Script(RecordContent):
         writers=Writers.GRADERS,
         readers=Readers.WITH_GRADE,
         max_slots=1,
-        since=2,
     )
 
     pages: Annotated[tuple[ScriptPage, ...], Meta(max_length=MAX_SCRIPT_PAGES)] = ()

@@ -11,18 +11,16 @@ is involved.
 Erasures from before rules version 2 leave no mark, because the apps of that time stamped nothing.
 """
 
-from typing import Annotated
-
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables, require, select_int
 from lms_desktop.school.schema import Database
-from lms_desktop.wire import Count, Since
+from lms_desktop.wire import Count
 
-ErasureStamp = Annotated[Count, Since(2)]
+ErasureStamp = Count
 """The log index of the newest erasure that a writer knew of when they wrote some content."""
-Departure = Annotated[Count, Since(2)]
+Departure = Count
 """The log index at which a person's account was deactivated.
 
 A command with this field is rejected if the account has been reactivated since. The value 0 skips that check.

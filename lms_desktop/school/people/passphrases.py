@@ -61,7 +61,6 @@ class PassphraseChange(Command):
     19,
     N_("{who} tried to change their passphrase."),
     N_("{who} changed their passphrase."),
-    since=3,
 )
 def _apply_passphrase_change(db: Database, command: PassphraseChange, ctx: CommandContext) -> RuleResult:
     keys = command.keys

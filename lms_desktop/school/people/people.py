@@ -9,8 +9,6 @@ from collections.abc import Collection
 from enum import IntEnum
 from typing import Annotated, Literal
 
-from msgspec.structs import replace
-
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
@@ -51,7 +49,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.years import course_finished_sql
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Since, decode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, decode
 
 
 class Role(IntEnum):
@@ -71,7 +69,7 @@ NAME_ORDER_SQL = (
     "iif((SELECT sort_by_surname FROM school_settings WHERE id = 1), p.sort_name, 0), p.name, p.person"
 )
 """The ORDER BY terms for ``school_people p``, following the school's setting."""
-StudentNumber = Annotated[str, single_line(limits.MAX_NAME_LENGTH, allow_empty=True), Erasable(""), Since(3)]
+StudentNumber = Annotated[str, single_line(limits.MAX_NAME_LENGTH, allow_empty=True), Erasable("")]
 """A roster's ID in readable form. It is empty unless the school prints it on report cards."""
 ROSTER_HASH_BYTES = 16
 RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
@@ -375,16 +373,6 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
     N_("{who} created a new invitation for {person}."),
 )
 def _apply_person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> RuleResult:
-    _require_inviter(db, command.person, ctx)
-    _require_active(db, command.person)
-    require_unused_signing_key(db, command.invitation)
-    replaced = _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
-    invitation = _invite(db, command.person, command.invitation, ctx)
-    return RuleResult((invitation, replaced), Changes.PEOPLE, person=command.person)
-
-
-@rule(PersonInvite, since=3)
-def _apply_person_invite_v3(db: Database, command: PersonInvite, ctx: CommandContext) -> RuleResult:
     """Revoke the person's keys at once, even if the account is deactivated."""
     _require_inviter(db, command.person, ctx)
     if role_of(db, ctx.author) is not Role.ADMINISTRATOR:
@@ -482,48 +470,33 @@ def _require_other_administrator(db: Database, person: int) -> None:
     )
 
 
-@rule(
-    PersonSetActive,
-    5,
-    N_("{who} tried to activate or deactivate an account."),
-    N_("{who} deactivated the account of {person}."),
-    N_("{who} reactivated the account of {person}."),
-)
-def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
+def set_account_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
+    """Apply `PersonSetActive` to the account. The rule in `school.cohorts.deactivation` handles enrolments.
+
+    The person's encryption key is withdrawn while they are inactive. A revoked key does not return.
+    """
     require_administrator(db, ctx)
     if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
         _require_other_administrator(db, command.person)
     db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
-    if command.active:
-        db.execute("DELETE FROM school_departures WHERE person = ?", (command.person,))
-    else:
-        departure = (command.person, ctx.index, ctx.timestamp)
-        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?, 0)", departure)
-        end_grants(db, "person", command.person)
-    return RuleResult(
-        (command.person, command.active),
-        Changes.PEOPLE,
-        person=command.person,
-        count=int(command.active),
-    )
-
-
-def set_account_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
-    """Apply `PersonSetActive` to the account, for the rule of version 3 in `school.cohorts.deactivation`.
-
-    The person's encryption key is withdrawn while they are inactive. A revoked key does not return.
-    """
-    result = _apply_person_set_active(db, command, ctx)
     sql = """
         UPDATE school_people SET encryption = (
             SELECT k.encryption FROM school_person_keys k JOIN school_principals q ON q.number = k.person
             WHERE k.person = ?1 AND k.signing = q.public AND q.active)
         WHERE person = ?1"""
     db.execute(sql, (command.person,))
+    changes = Changes.PEOPLE
     if command.active:
-        return result
-    _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
-    return replace(result, changes=_close_credentials_from(db, command.person, ctx))
+        db.execute("DELETE FROM school_departures WHERE person = ?", (command.person,))
+    else:
+        departure = (command.person, ctx.index, ctx.timestamp)
+        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?, 0)", departure)
+        end_grants(db, "person", command.person)
+        _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
+        changes = _close_credentials_from(db, command.person, ctx)
+    return RuleResult(
+        (command.person, command.active), changes, person=command.person, count=int(command.active)
+    )
 
 
 @rule(
@@ -539,6 +512,8 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
     """Change a role. A person moving between student and staff must leave their courses first.
 
     Open invitations from instructors are revoked, because whoever holds one would gain the new role.
+    A student who joins the staff loses their keys, because an instructor may know their passphrase or may
+    have redeemed their invitation. The credentials that a demoted person issued are closed.
     """
     require_administrator(db, ctx)
     role = Role(command.role)
@@ -569,28 +544,14 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
     ).fetchall()
     from_staff = any(role_of(db, author) is not Role.ADMINISTRATOR for (author,) in inviters)
     closed = _close_invitations(db, command.person, InvitationState.REPLACED, ctx) if from_staff else ()
-    return RuleResult(
-        (command.person, int(role), closed), Changes.PEOPLE, person=command.person, count=int(role)
-    )
-
-
-@rule(PersonSetRole, since=3)
-def _apply_person_set_role_v3(db: Database, command: PersonSetRole, ctx: CommandContext) -> RuleResult:
-    """Also close what a demoted person issued, and revoke the keys of a student who joins the staff.
-
-    An instructor may know a student's passphrase, or may have redeemed their invitation.
-    """
-    require_administrator(db, ctx)
-    old_role = role_of(db, command.person)
-    result = _apply_person_set_role(db, command, ctx)
-    if command.role == old_role:
-        return result
-    if old_role is Role.STUDENT:
-        _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
-        _revoke_keys(db, command.person)
-    elif command.role != Role.ADMINISTRATOR:
-        return replace(result, changes=_close_credentials_from(db, command.person, ctx))
-    return result
+    changes = Changes.PEOPLE
+    if role is not old_role:
+        if old_role is Role.STUDENT:
+            _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
+            _revoke_keys(db, command.person)
+        elif role is not Role.ADMINISTRATOR:
+            changes = _close_credentials_from(db, command.person, ctx)
+    return RuleResult((command.person, int(role), closed), changes, person=command.person, count=int(role))
 
 
 @rule(
@@ -665,9 +626,9 @@ class AccountRow(PersonRow):
     id_hash: bytes
     email_hash: bytes
     surname: str = ""
-    is_revoked: Annotated[bool, Since(3)] = False
-    student_number: Annotated[str, Since(3)] = ""
-    has_past_courses: Annotated[bool, Since(3)] = False
+    is_revoked: bool = False
+    student_number: str = ""
+    has_past_courses: bool = False
 
 
 class PersonKeysRow(PersonRow):
@@ -683,7 +644,7 @@ class PersonKeysRow(PersonRow):
     signing: bytes | None
     encryption: bytes | None
     wrapped: bytes | None
-    earlier_keys: Annotated[bytes, Since(3)] = b""
+    earlier_keys: bytes = b""
 
     @property
     def is_revoked(self) -> bool:
@@ -861,7 +822,7 @@ class PersonSigningKeyRow(Row):
 
     person: int
     signing: bytes
-    is_locked_out: Annotated[bool, Since(3)] = False
+    is_locked_out: bool = False
 
 
 @query

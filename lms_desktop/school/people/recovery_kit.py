@@ -188,7 +188,6 @@ def _add_event(db: Database, command: Command, kit: int | None, person: int, ctx
     720,
     N_("{who} tried to register the recovery kit."),
     N_("{who} registered the recovery kit."),
-    since=3,
 )
 def _apply_kit_register(db: Database, command: KitRegister, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -210,7 +209,6 @@ def _apply_kit_register(db: Database, command: KitRegister, ctx: CommandContext)
     721,
     N_("{who} tried to revoke the recovery kit."),
     N_("{who} revoked the recovery kit."),
-    since=3,
 )
 def _apply_kit_revoke(db: Database, command: KitRevoke, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -228,7 +226,6 @@ def _apply_kit_revoke(db: Database, command: KitRevoke, ctx: CommandContext) -> 
     N_("{who} appointed {person} as an administrator."),
     signers=(PrincipalKind.KIT,),
     erase=erase_names,
-    since=3,
 )
 def _apply_administrator_appoint(
     db: Database, command: AdministratorAppoint, ctx: CommandContext

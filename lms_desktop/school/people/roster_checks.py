@@ -28,7 +28,6 @@ register_tables("CREATE TABLE IF NOT EXISTS school_roster_checks (checked INTEGE
     793,
     N_("{who} tried to confirm that erased people were removed from the rosters."),
     N_("{who} confirmed that erased people were removed from the rosters."),
-    since=3,
 )
 def _apply_roster_check(db: Database, command: RosterCheck, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)

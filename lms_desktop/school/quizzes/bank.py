@@ -10,7 +10,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Numbers, Points, Text, Timestamp, Title
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
 MAX_QUIZ_DRAFTS: Final = 500
@@ -86,10 +86,10 @@ class QuizDraft(RecordContent):
     points: Points = 0
     selected_only: bool = False
     students: Numbers = ()
-    opens: Annotated[Timestamp | None, Since(2)] = None
-    closes: Annotated[Timestamp | None, Since(2)] = None
-    is_on_paper: Annotated[bool, Since(2)] = False
-    was_readable: Annotated[bool, Since(2)] = False
+    opens: Timestamp | None = None
+    closes: Timestamp | None = None
+    is_on_paper: bool = False
+    was_readable: bool = False
 
 
 class RevealedQuestions(RecordContent):
@@ -106,7 +106,6 @@ class RevealedQuestions(RecordContent):
         writers=Writers.INSTRUCTORS,
         readers=Readers.STAFF,
         versions=1,
-        since=3,
     )
 
     title: Title

@@ -47,7 +47,6 @@ class PracticeResults(RecordContent):
         max_slots=2_000,
         audited=False,
         allows_archived=True,
-        since=2,
     )
 
     results: Annotated[tuple[PracticeResult, ...], Meta(max_length=PADDED_RESULTS_BYTES)]

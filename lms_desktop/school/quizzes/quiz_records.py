@@ -10,7 +10,7 @@ from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Database, Hash
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 MAX_EXTRA_PERCENT: Final = 300
 MAX_EXTRA_TIME_CHANGES: Final = 20
@@ -46,7 +46,6 @@ class PracticeKey(RecordContent):
         writers=Writers.INSTRUCTORS,
         readers=Readers.EVERYONE,
         versions=2,
-        since=2,
     )
 
     blob: RecordBlob
@@ -98,7 +97,7 @@ class ExtraTime(RecordContent):
     )
 
     percent: ExtraPercent
-    earlier: Annotated[tuple[EarlierExtraTime, ...], Meta(max_length=MAX_EXTRA_TIME_CHANGES), Since(2)] = ()
+    earlier: Annotated[tuple[EarlierExtraTime, ...], Meta(max_length=MAX_EXTRA_TIME_CHANGES)] = ()
 
     @property
     def padding_size(self) -> int:
@@ -194,7 +193,7 @@ class QuizReview(RecordContent):
     inline: Annotated[bytes, Meta(max_length=MAX_INLINE_REVIEW_BYTES)] = b""
     blob: RecordBlob | None = None
     padded_size: Annotated[int, Meta(ge=0, le=MAX_INLINE_REVIEW_BYTES)] = 0
-    script: Annotated[Count, Since(2)] = 0
+    script: Count = 0
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:

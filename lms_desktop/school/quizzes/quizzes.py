@@ -54,7 +54,7 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Hash, Number, Trait, length_range
-from lms_desktop.wire import Since, decode, encode
+from lms_desktop.wire import decode, encode
 
 LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
 FIXED_SETTINGS: Final = ("practice", "exam_mode", "shuffle_options")
@@ -634,9 +634,9 @@ class QuizRow(Row):
     grants: tuple[tuple[int, int], ...] = ()
     retaking: tuple[int, ...] = ()
     scale: PointScale = UNSCALED
-    key_slot: Annotated[int, Since(2)] = 0
-    is_on_paper: Annotated[bool, Since(2)] = False
-    locale_tag: Annotated[str, Since(2)] = ""
+    key_slot: int = 0
+    is_on_paper: bool = False
+    locale_tag: str = ""
 
     @property
     def kind(self) -> WorkKind:

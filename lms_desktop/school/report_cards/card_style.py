@@ -46,8 +46,6 @@ class CardStyle(Record):
         prints_roster_ids: Rosters store students' IDs in readable form, and cards print them.
     """
 
-    SINCE = 3
-
     heading: Annotated[str, multiline(MAX_STYLE_TEXT_LENGTH)] = ""
     note: Annotated[str, multiline(MAX_STYLE_TEXT_LENGTH)] = ""
     scale: CardScale = CardScale.COURSE
@@ -82,7 +80,6 @@ CREATE TABLE IF NOT EXISTS school_card_styles (
     810,
     N_("{who} tried to change the settings of report cards."),
     N_("{who} changed the settings of report cards."),
-    since=3,
 )
 def _apply_card_style_set(db: Database, command: CardStyleSet, ctx: CommandContext) -> RuleResult:
     """Replace the current style, but keep each one that was in force when a term was closed."""

@@ -34,7 +34,7 @@ from lms_desktop.school.report_cards.term_reports import (
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups, tutor_group_of
 from lms_desktop.school.rules import CommandContext, require, select_int
 from lms_desktop.school.schema import Database, Hash, Number, Timestamp, length_range
-from lms_desktop.wire import Count, Record, Since, encode
+from lms_desktop.wire import Count, Record, encode
 
 CODE_DIGITS: Final = 12
 MAX_SUBJECTS: Final = 100
@@ -81,7 +81,7 @@ class CardSubject(Record):
     figures: TermFigures | None = None
     override: OverrideGrade = ""
     comment: ReportComment = ""
-    marks: Annotated[SubjectMarks | None, Since(3)] = None
+    marks: SubjectMarks | None = None
 
 
 class CardPosition(Record):
@@ -134,8 +134,8 @@ class CardText(Record):
     subjects: Annotated[tuple[CardSubject, ...], length_range(0, MAX_SUBJECTS)]
     attendance: AttendanceCounts
     comment: ReportComment
-    table: Annotated[CardTable | None, Since(3)] = None
-    days_in_class: Annotated[tuple[ClassDays, ...], length_range(0, MAX_PERIODS), Since(3)] = ()
+    table: CardTable | None = None
+    days_in_class: Annotated[tuple[ClassDays, ...], length_range(0, MAX_PERIODS)] = ()
 
 
 def _require_tutor_group(db: Database, command: RecordSave, term_ids: Iterable[int]) -> None:
@@ -160,7 +160,6 @@ class ReportCard(RecordContent):
         per_student=True,
         readers=Readers.RELEASED,
         max_slots=MAX_TERMS_PER_COURSE,
-        since=2,
     )
     REMOTE = True
     OUTLIVES_COURSE = True
@@ -170,7 +169,7 @@ class ReportCard(RecordContent):
     signer: str
     signed: Timestamp
     blob: RecordBlob
-    counts_excused: Annotated[bool, Since(3)] = True
+    counts_excused: bool = True
 
     @property
     def padding_size(self) -> int:
@@ -203,7 +202,6 @@ class CardSeal(RecordContent):
         readers=Readers.EVERYONE,
         versions=1,
         audited=False,
-        since=2,
     )
     OUTLIVES_COURSE = True
 
@@ -230,7 +228,7 @@ class SubjectWithoutReports(RecordContent):
     """
 
     TYPE = "subject-without-reports"
-    POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1, since=2)
+    POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1)
     OUTLIVES_AUTHOR = True
     OUTLIVES_COURSE = True
 
@@ -284,8 +282,6 @@ def list_unread_cards(db: Database, student: int) -> list[RecordRow]:
 
 class CorrectedCardRow(Row):
     """A report card (``item``) in the tutor group ``course``, and the time of its latest correction."""
-
-    SINCE = 3
 
     item: int
     course: int

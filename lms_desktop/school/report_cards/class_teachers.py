@@ -46,7 +46,6 @@ _ADD_KEEPER_ROLE = "INSERT OR IGNORE INTO school_keeper_roles VALUES (?, ?)"
     771,
     N_("{who} tried to choose a class teacher."),
     N_("{who} chose the class teachers of “{subject}”."),
-    since=3,
 )
 def apply_class_teachers_set(db: Database, command: ClassTeachersSet, ctx: CommandContext) -> RuleResult:
     """Link a class to its tutor group and record who teaches it, or reject the command."""
@@ -71,7 +70,6 @@ def apply_class_teachers_set(db: Database, command: ClassTeachersSet, ctx: Comma
     N_("{who} tried to choose the records keeper."),
     N_("{who} left the school without a records keeper."),
     N_("{who} made {person} the records keeper."),
-    since=3,
 )
 def _apply_records_keeper_set(db: Database, command: RecordsKeeperSet, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)

@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS school_closed_terms (
 """)
 
 
-@rule(TermClose, 780, N_("{who} tried to close a term."), N_("{who} closed “{subject}”."), since=3)
+@rule(TermClose, 780, N_("{who} tried to close a term."), N_("{who} closed “{subject}”."))
 def _apply_term_close(db: Database, command: TermClose, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     sql = "SELECT name || ' ' || year FROM school_terms WHERE id = ? AND NOT deleted"

@@ -28,7 +28,7 @@ from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_w
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Number, Numbers, multiline, single_line
 from lms_desktop.school.years import course_in_year_sql, year_of_term
-from lms_desktop.wire import Count, Record, Since
+from lms_desktop.wire import Count, Record
 
 MAX_COMMENT_LENGTH: Final = 1_500
 MAX_DRAFT_LENGTH: Final = 10_000
@@ -112,7 +112,6 @@ class TermDraft(RecordContent):
         per_student=True,
         max_slots=MAX_TERMS_PER_COURSE,
         audited=False,
-        since=2,
     )
     OUTLIVES_COURSE = True
 
@@ -137,7 +136,7 @@ class SubjectCoefficient(RecordContent):
 
     TYPE = "subject-coefficient"
     POLICY = RecordPolicy(
-        N_("Coefficient"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True, since=3
+        N_("Coefficient"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True
     )
     OUTLIVES_AUTHOR = True
 
@@ -159,7 +158,6 @@ class IssuedGrade(RecordContent):
         readers=Readers.RELEASED,
         max_slots=MAX_TERMS_PER_COURSE,
         audited=False,
-        since=3,
     )
     OUTLIVES_COURSE = True
 
@@ -191,7 +189,6 @@ class TermReport(RecordContent):
         per_student=True,
         readers=Readers.OTHER_COURSE,
         max_slots=MAX_TERMS_PER_COURSE,
-        since=2,
     )
     OUTLIVES_COURSE = True
 
@@ -199,9 +196,9 @@ class TermReport(RecordContent):
     figures: TermFigures
     override: OverrideGrade
     comment: ReportComment
-    typed_total: Annotated[ReportedTotal | None, Since(3)] = None
-    coefficient: Annotated[Coefficient, Since(3)] = DEFAULT_COEFFICIENT
-    reason: Annotated[str, single_line(MAX_REASON_LENGTH, allow_empty=True), Since(3)] = ""
+    typed_total: ReportedTotal | None = None
+    coefficient: Coefficient = DEFAULT_COEFFICIENT
+    reason: Annotated[str, single_line(MAX_REASON_LENGTH, allow_empty=True)] = ""
 
     @property
     def total(self) -> ReportedTotal:
@@ -248,7 +245,7 @@ class TermCorrection(TermReport):
     """
 
     TYPE = "term-correction"
-    POLICY = replace(TermReport.POLICY, label=N_("Correction of a term grade"), versions=20, since=3)
+    POLICY = replace(TermReport.POLICY, label=N_("Correction of a term grade"), versions=20)
 
 
 REPORT_TYPES: Final = (TermReport, TermCorrection)

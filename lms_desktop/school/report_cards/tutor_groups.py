@@ -5,7 +5,7 @@ administrators choose a class's members and its tutor group. Screens never use t
 as the class itself, and its instructors as the class teachers.
 """
 
-from typing import Annotated, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.attendance.attendance import SLOTS_PER_DAY, LessonChange
@@ -18,10 +18,9 @@ from lms_desktop.school.people.erasures import is_erased_leaver
 from lms_desktop.school.people.people import NAME_ORDER_SQL, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.report_cards.closed_terms import is_term_closed
-from lms_desktop.school.rules import CommandContext, RuleResult, active_rules_version, register_tables, rule
+from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, rule
 from lms_desktop.school.schema import Command, Database, Number
 from lms_desktop.school.years import UNIX_EPOCH_ORDINAL, course_in_year_sql, year_of_cohort, year_of_term
-from lms_desktop.wire import Since
 
 
 class TutorGroupSet(Command):
@@ -55,7 +54,6 @@ CREATE INDEX IF NOT EXISTS school_tutor_group_history_course ON school_tutor_gro
     N_("{who} tried to choose a class teacher."),
     N_("{who} left the class “{subject}” without a class teacher."),
     N_("{who} made the instructors of “{course}” the class teachers of “{subject}”."),
-    since=2,
 )
 def apply_tutor_group_set(db: Database, command: TutorGroupSet, ctx: CommandContext) -> RuleResult:
     """Link a class to its tutor group, or reject the command."""
@@ -131,7 +129,7 @@ def find_term_class(db: Database, student: int, term_id: int) -> TermClass:
     A leaver whose data was erased has no class, so that nobody is asked to make her cards again.
     """
     days = db.execute("SELECT first, last FROM school_terms WHERE id = ?", (term_id,)).fetchone()
-    if days is None or active_rules_version(db) < 3:
+    if days is None:
         return _find_current_class(db, student)
     if is_erased_leaver(db, student):
         return TermClass()
@@ -241,7 +239,7 @@ class TuteeRow(Row):
     is_enrolled: bool
     tutor_group: int
     candidates: int
-    student_number: Annotated[str, Since(3)] = ""
+    student_number: str = ""
 
 
 @query

@@ -84,7 +84,6 @@ CREATE TABLE IF NOT EXISTS school_staffing (
     792,
     N_("{who} tried to prepare the next school year."),
     N_("{who} prepared the next school year, and chose the classes of {students}."),
-    since=3,
 )
 def _apply_rollover_save(db: Database, command: RolloverSave, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)

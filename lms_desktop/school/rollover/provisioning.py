@@ -81,7 +81,6 @@ CREATE TABLE IF NOT EXISTS school_copy_stages (
     N_("{who} tried to create a course."),
     N_("{who} created the course “{course}” for its teachers."),
     erase=revision_eraser(Course),
-    since=3,
 )
 def _apply_course_provision(db: Database, command: CourseProvision, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
@@ -117,7 +116,6 @@ def _apply_course_provision(db: Database, command: CourseProvision, ctx: Command
     791,
     N_("{who} tried to set up a course for the new year."),
     N_("{who} set up “{course}” for the new year."),
-    since=3,
 )
 def _apply_course_copy_advance(db: Database, command: CourseCopyAdvance, ctx: CommandContext) -> RuleResult:
     require_instructor(db, command.course, ctx)

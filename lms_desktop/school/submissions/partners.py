@@ -173,7 +173,6 @@ def _remove(db: Database, key: tuple[int, int, int]) -> None:
     N_("{who} tried to change their partners."),
     N_("{who} removed {person} as a partner on “{subject}” in “{course}”."),
     N_("{who} named {person} as a partner on “{subject}” in “{course}”."),
-    since=3,
 )
 def _apply_partner_name(db: Database, command: PartnerName, ctx: CommandContext) -> RuleResult:
     assignment = require_active_assignment(db, command.assignment)
@@ -202,7 +201,6 @@ def _apply_partner_name(db: Database, command: PartnerName, ctx: CommandContext)
     N_("{who} tried to confirm or remove a partner."),
     N_("{who} removed {person} as a partner on “{subject}” in “{course}”."),
     N_("{who} confirmed {person} as a partner on “{subject}” in “{course}”."),
-    since=3,
 )
 def _apply_partner_decide(db: Database, command: PartnerDecide, ctx: CommandContext) -> RuleResult:
     partner = command.student
@@ -227,8 +225,6 @@ def _apply_partner_decide(db: Database, command: PartnerDecide, ctx: CommandCont
 class PartnerRow(Row):
     """A named or confirmed partner. ``accepted_at`` is when staff last confirmed them (Unix ms), if ever."""
 
-    SINCE = 3
-
     submitter: int
     submitter_name: str
     partner: int
@@ -252,8 +248,6 @@ def list_partners(db: Database, assignment: int, student: int) -> list[PartnerRo
 
 class UnconfirmedPartnersRow(Row):
     """How many partners await a decision in an assignment. ``submitter`` has named one of them."""
-
-    SINCE = 3
 
     course: int
     course_title: str
@@ -288,8 +282,6 @@ def list_unconfirmed_partners(db: Database, person: int) -> list[UnconfirmedPart
 
 class ClassmateRow(Row):
     """A student who can be named as a partner. ``username`` is empty unless a classmate has the same name."""
-
-    SINCE = 3
 
     person: int
     name: str

@@ -8,7 +8,7 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 import json
 from collections import Counter, defaultdict
 from dataclasses import dataclass
-from typing import Annotated, Any
+from typing import Any
 
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
@@ -43,7 +43,6 @@ from lms_desktop.school.submissions.work_status import (
     work_status,
 )
 from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, AddedScope
-from lms_desktop.wire import Since
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_submission_status (
@@ -151,15 +150,15 @@ class SubmissionStatusRow(Row):
     absences: deadlines.Absences
     selected_only: bool
     is_selection_unreadable: bool
-    opens: Annotated[int | None, Since(2)] = None
-    closes: Annotated[int | None, Since(2)] = None
-    held: Annotated[int | None, Since(2)] = None
-    is_practice: Annotated[bool, Since(2)] = False
-    is_held_rejected: Annotated[bool, Since(2)] = False
-    submission_type: Annotated[SubmissionType, Since(2)] = SubmissionType.FILES
-    script_state: Annotated[ScriptState | None, Since(2)] = None
-    has_script_change: Annotated[bool, Since(2)] = False
-    is_shared: Annotated[bool, Since(3)] = False
+    opens: int | None = None
+    closes: int | None = None
+    held: int | None = None
+    is_practice: bool = False
+    is_held_rejected: bool = False
+    submission_type: SubmissionType = SubmissionType.FILES
+    script_state: ScriptState | None = None
+    has_script_change: bool = False
+    is_shared: bool = False
 
     @property
     def expects_work(self) -> bool:
@@ -342,19 +341,12 @@ _UNGRADED_TOPIC = (
     f"(r.submission_type = {SubmissionType.DISCUSSION:d} AND r.grading = {GradingType.UNGRADED:d})"
 )
 _AWAITS_GRADES = f"((a.quiz IS NULL OR r.points > 0) AND NOT {_UNGRADED_TOPIC})"
-_HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
-"""An SQL condition: the school uses rules version 2 or later.
-
-Before that, the fields added in version 2 keep their defaults, so that older apps can read the rows.
-"""
-_IS_PRACTICE = f"{_PRACTICE} AND {_HAS_VERSION_2} AS is_practice"
-_COURSE = f"CASE WHEN {_HAS_VERSION_2} THEN k.course ELSE 0 END AS course"
-_SUBMISSION_TYPE = f"CASE WHEN {_HAS_VERSION_2} THEN r.submission_type ELSE 0 END AS submission_type"
 _IS_RETURNED = f"coalesce(u.resubmit = t.submission AND NOT u.exempt AND {EXPECTS_WORK_SQL}, 0)"
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
-    r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE}, {_SUBMISSION_TYPE},
+    r.opens, r.due, r.closes, u.until AS extended, t.submission,
+    {_PRACTICE} AS is_practice, r.submission_type,
     v.submission AS held, coalesce(v.rejection, 0) AS is_held_rejected,
     coalesce(fp.timestamp, {SUBMITTED_SQL}) AS submitted, coalesce(fp.timestamp, s.queued_at) AS queued_at,
     {{grade}} AS graded_submission, t.released,
@@ -650,7 +642,7 @@ class ProgressRow(Row):
     assignments: int
     submitted: int
     graded: int
-    course: Annotated[int, Since(2)] = 0
+    course: int = 0
 
 
 class GradingSummaryRow(Row):
@@ -668,10 +660,10 @@ class GradingSummaryRow(Row):
     to_grade: int
     drafts: int
     released: int
-    course: Annotated[int, Since(2)] = 0
-    is_practice: Annotated[bool, Since(2)] = False
-    expects_work: Annotated[bool, Since(2)] = True
-    is_on_paper: Annotated[bool, Since(2)] = False
+    course: int = 0
+    is_practice: bool = False
+    expects_work: bool = True
+    is_on_paper: bool = False
 
     @property
     def kind(self) -> WorkKind:
@@ -688,8 +680,6 @@ class _StatusCount(Row):
     Attributes:
         owner: The ID of the student or assignment to which the count belongs.
     """
-
-    SINCE = 3
 
     course: int
     owner: int
@@ -756,8 +746,8 @@ _LAST_JOINED = """max(e.timestamp, (
 _MAY_BE_WAIVED = f"({_LAST_JOINED} > max(a.timestamp, r.due) AND {EXPECTS_WORK_SQL})"
 """An SQL condition: the student joined after the due date, so even a count depends on their own dates."""
 
-_PROGRESS = f"""
-SELECT {_COURSE}, e.course AS course_id, c.title, p.person AS student, p.name, p.username,
+_PROGRESS = """
+SELECT k.course, e.course AS course_id, c.title, p.person AS student, p.name, p.username,
     (SELECT count(*) FROM school_materials m WHERE m.course = e.course AND NOT m.archived) AS materials,
     (SELECT count(*) FROM school_materials m
         JOIN school_reads d ON d.material = m.material AND d.student = e.student
@@ -767,7 +757,7 @@ FROM school_enrolments e
 JOIN school_courses k ON k.course = e.course
 JOIN school_revisions c ON c.revision = k.revision
 JOIN school_people p ON p.person = e.student
-WHERE e.active AND {{where}} ORDER BY {{order}}
+WHERE e.active AND {where} ORDER BY {order}
 """
 
 
@@ -820,7 +810,7 @@ def list_course_progress(
 
 
 _TAUGHT_ASSIGNMENTS = f"""
-SELECT {_COURSE}, c.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
+SELECT k.course, c.title AS course_title, a.assignment, r.title, r.due, {_PRACTICE} AS is_practice,
     {EXPECTS_WORK_SQL} AS expects_work, {HAS_SCRIPTS_SQL} AS is_on_paper
 FROM school_courses k
 JOIN school_revisions c ON c.revision = k.revision

@@ -1,7 +1,7 @@
 """Submitting and unsubmitting work, and the history of submitted versions."""
 
 from collections.abc import Mapping
-from typing import Annotated, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
@@ -73,7 +73,6 @@ from lms_desktop.school.submissions.submission_status import (
 from lms_desktop.school.year_archives import archive_year_sql
 from lms_desktop.school.years import ALL_COURSES, AddedScope
 from lms_desktop.trust.receipts import required_attestations
-from lms_desktop.wire import Since
 
 CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
 """How soon after work from home arrives a storage node must have it, to confirm the gateway's time."""
@@ -458,7 +457,6 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
     520,
     N_("{who} tried to accept held work."),
     N_("{who} accepted held version {number} of “{subject}” by {person} in “{course}”."),
-    since=2,
 )
 def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: CommandContext) -> RuleResult:
     number, student, version = _require_submission(db, command.submission)
@@ -571,11 +569,11 @@ class SubmissionRow(EncryptedRow):
     released_at: int | None
     attempt: int | None = None
     committed: int | None = None
-    held: Annotated[bool, Since(2)] = False
-    accepted_at: Annotated[int | None, Since(2)] = None
-    rejection: Annotated[int, Since(2)] = 0
-    is_key_replaced: Annotated[bool, Since(2)] = False
-    submitted_to: Annotated[int | None, Since(2)] = None
+    held: bool = False
+    accepted_at: int | None = None
+    rejection: int = 0
+    is_key_replaced: bool = False
+    submitted_to: int | None = None
 
     @property
     def context_assignment(self) -> int:

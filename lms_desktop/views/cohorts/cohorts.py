@@ -19,7 +19,6 @@ from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.report_cards.class_teachers import (
     ClassTeacherRow,
-    ClassTeachersSet,
     list_class_teachers,
 )
 from lms_desktop.text.folding import matches_query
@@ -110,7 +109,7 @@ class CohortsDialog(_CohortListDialog):
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         hint = _("To enrol a class in a course, open the course and choose People, then Classes.")
-        is_updated = context.session.supports(ClassTeachersSet)
+        is_updated = True
         columns = [Column(_("Courses"), self._format_courses, muted=True)]
         if is_updated:
             columns.insert(0, Column(_("Class teacher"), self._format_teachers))
@@ -143,10 +142,9 @@ class CohortsDialog(_CohortListDialog):
         session = self.context.session
         courses = await session.query(list_courses, session.person.number)
         self._course_titles = {row.course: row.content.title for row in courses if not row.is_class_page}
-        if session.supports(ClassTeachersSet):
-            # A finished year keeps its teachers. A class that has outlived its page needs a new one.
-            pages = {row.course for row in courses if row.finished or not row.archived}
-            self._teachers = [row for row in await session.query(list_class_teachers) if row.course in pages]
+        # A finished year keeps its teachers. A class that has outlived its page needs a new one.
+        pages = {row.course for row in courses if row.finished or not row.archived}
+        self._teachers = [row for row in await session.query(list_class_teachers) if row.course in pages]
         current = await load_current_year(session)
         years = await load_years(session)
         if years and current is None:

@@ -12,7 +12,6 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import EnrolmentRow
-from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.courses import GroupRow, MemberRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog, confirm_departures
@@ -147,9 +146,7 @@ class CoursePeoplePage(Page):
         can_manage = details.row.is_staff or self.session.person.role == Role.ADMINISTRATOR
         for widget in (self.enrol, self.unenrol, self.classes):
             widget.setVisible(can_manage and not details.row.archived)
-        self.dates.setVisible(
-            can_manage and not details.row.archived and self.session.supports(MembershipCorrect)
-        )
+        self.dates.setVisible(can_manage and not details.row.archived)
         for widget in (self.staff, self.reset_button):
             widget.setVisible(can_manage)
         self.groups.setVisible(details.can_edit and bool(details.progress))

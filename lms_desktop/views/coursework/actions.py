@@ -13,7 +13,6 @@ from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
-from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.corrections import compare_copies
 from lms_desktop.views.courses.versions import VersionHistoryDialog
@@ -71,10 +70,9 @@ class CourseworkActions:
             return
         hint = _("Makes a draft copy in this course, without student work.")
         self._add(menu, "duplicate", _("Duplicate"), hint, self._duplicate)
-        if self._session.supports(CopyLinks):
-            hint = _("Shows how the copies that were posted to other courses differ from this one.")
-            compare = partial(compare_copies, self._page.context, self._work.course, self._work.plan_id)
-            self._add(menu, "correct", _("Correct copies ..."), hint, compare)
+        hint = _("Shows how the copies that were posted to other courses differ from this one.")
+        compare = partial(compare_copies, self._page.context, self._work.course, self._work.plan_id)
+        self._add(menu, "correct", _("Correct copies ..."), hint, compare)
         menu.addSeparator()
         if row is None:
             hint = _("The draft will be deleted for all instructors of this course.")

@@ -29,7 +29,6 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
-from lms_desktop.school.submissions.partners import PartnerName
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.form_dialog import FilesField
@@ -100,7 +99,7 @@ class DetailsForm(QWidget):
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
         self._availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
-        self._supports_availability = context.session.supports(replace(old, opens=1))
+        self._supports_availability = True
         side = vbox(due, self._availability, self.due_notice, grading, *self._graded_fields, None, gap=12)
         columns = hbox(task, side, gap=24)
         columns.setStretch(0, 3)
@@ -211,8 +210,7 @@ class SubmissionForm(QWidget):
         old = work.content
         self._type = DropDown("coursework.submission_type", _("Students submit"))
         self._type.addItems([_("Files"), _("A typed answer"), _("A Python program")])
-        if context.session.supports(SubmissionType.NONE):
-            self._type.addItems([_("On paper"), _("Nothing (reading or an activity in class)")])
+        self._type.addItems([_("On paper"), _("Nothing (reading or an activity in class)")])
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self._paper_note = label(
             _(
@@ -223,7 +221,7 @@ class SubmissionForm(QWidget):
             wrap=True,
         )
         self._paper_note.hide()
-        self._supports_partners = context.session.supports(PartnerName)
+        self._supports_partners = True
         self._partners = named(QCheckBox(_("Allow partners")), "coursework.partners", _("Allow partners"))
         self._partners.setToolTip(
             _("One student submits and names classmates. You confirm them as you grade.")
@@ -342,7 +340,7 @@ class QuizSettingsForm(SettingsFields):
         column.insertWidget(0, medium)
         column.addWidget(self._notice)
         medium.stackUnder(self.limits)  # `tab_order` follows the order of children
-        medium.setVisible(context.session.supports(SubmissionType.PAPER))
+        medium.setVisible(True)
         if self._is_published:
             for field in (self._medium, *(self.flags[name] for name in FIXED_SETTINGS)):
                 field.setEnabled(False)

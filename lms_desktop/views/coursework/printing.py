@@ -5,7 +5,6 @@ from lms_desktop.client.coursework.on_paper import format_readable_warning, move
 from lms_desktop.client.coursework.printing import load_print_source
 from lms_desktop.client.quizzes.publishing import could_students_read, load_quiz
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.paper.print_dialog import PrintTestDialog
 from lms_desktop.views.screen.page import Page
@@ -24,7 +23,7 @@ def can_print(page: Page, work: Coursework, course: CourseRow) -> bool:
     if row.content.kind.can_print:
         return True
     is_graded_quiz = row.quiz is not None and not row.quiz.practice
-    return is_graded_quiz and course.is_staff and page.session.supports(SubmissionType.PAPER)
+    return is_graded_quiz and course.is_staff
 
 
 async def open_print_dialog(page: Page, work: Coursework) -> None:

@@ -12,7 +12,7 @@ from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_courses, list_members
-from lms_desktop.school.gradebook.grade_transfers import OfferRow, TransferOffer
+from lms_desktop.school.gradebook.grade_transfers import OfferRow
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -69,10 +69,9 @@ class OfferGradesDialog(Dialog):
         self._grades.set_choices(labels, labels)
         unsettled = await api.describe_unsettled(self._session, course=self._course, student=self._student)
         self._unsettled.set_message(unsettled, "warning")
-        if self._session.supports(TransferOffer):
-            percent = await api.load_extra_percent(self._session, course=self._course, student=self._student)
-            self._extra_time.setText(_extra_time_text(percent))
-            self._extra_time.setVisible(percent > 0)
+        percent = await api.load_extra_percent(self._session, course=self._course, student=self._student)
+        self._extra_time.setText(_extra_time_text(percent))
+        self._extra_time.setVisible(percent > 0)
         for row in await self._session.query(list_courses, self._student):
             if row.is_student and not (row.archived or row.is_class_page) and row.course != self._course:
                 members = await self._session.query(list_members, row.course)

@@ -30,7 +30,6 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.grade_transfers import OfferRow
 from lms_desktop.school.gradebook.terms import SchoolTerm
-from lms_desktop.school.messages.threads import StaffThreadCreate
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
@@ -262,7 +261,7 @@ class GradebookPage(Page, ViewStateMixin):
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
         set_visible(self._release, not course.archived)
-        self._remind_action.setVisible(self.session.supports(StaffThreadCreate) and not course.archived)
+        self._remind_action.setVisible(not course.archived)
         set_visible(self._term_grades, course.is_staff and bool(book.terms))
         for action in self._report_actions:
             action.setVisible(course.is_staff)

@@ -18,7 +18,6 @@ from lms_desktop.assessment.grading_scheme import (
     MAX_LABEL_LENGTH,
     GradeCategory,
     GradeItemRule,
-    GradingScheme,
     LatePolicy,
 )
 from lms_desktop.client.errors import InvalidInputError
@@ -337,7 +336,7 @@ class SchemeDialog(Dialog):
         self._scale = text_edit("scheme.scale", _("Grading scale"), format_scale(scheme.scale), 200)
         pass_mark = "" if scheme.pass_mark is None else format_points(scheme.pass_mark)
         self._pass_mark = line_edit("scheme.pass_mark", _("Pass mark (%)"), pass_mark, 8)
-        self._pass_mark.setEnabled(context.session.supports(GradingScheme(pass_mark=0)))
+        self._pass_mark.setEnabled(True)
         presets = [
             (str(number), "grades", _(name), partial(self._use_preset, preset))
             for number, (name, preset) in enumerate(SCALE_PRESETS.items())
@@ -362,11 +361,8 @@ class SchemeDialog(Dialog):
             ),
         )
         self._late_days = None
-        if context.session.supports(LatePolicy(excuses_granted_time=True)):
-            self._late_days = LateDaysEditor(
-                scheme.late, context.session.zone, has_years=bool(book.course.years)
-            )
-            self._add_tab(_("Late days"), self._late_days)
+        self._late_days = LateDaysEditor(scheme.late, context.session.zone, has_years=bool(book.course.years))
+        self._add_tab(_("Late days"), self._late_days)
         self._scale_tab = self._tabs.count()
         self._add_tab(
             _("Grading scale"),

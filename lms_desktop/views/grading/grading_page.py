@@ -30,7 +30,6 @@ from lms_desktop.client.grading.grading_list import (
     reload_grading_rows,
 )
 from lms_desktop.client.grading.rubrics import redact_file_name
-from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
@@ -340,9 +339,7 @@ class GradingPage(Page):
         )
         self._grading_list = grading_list
         self.form.set_grading_list(grading_list)
-        self.form.versions.configure(
-            is_quiz=grading_list.row.quiz is not None, can_decline=self.session.supports(VersionChoice)
-        )
+        self.form.versions.configure(is_quiz=grading_list.row.quiz is not None, can_decline=True)
         self._code_actions.set_grading_list(grading_list)
         self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)

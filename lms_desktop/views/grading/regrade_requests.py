@@ -21,7 +21,6 @@ from lms_desktop.school.courses.work_kinds import PAPER_WINDOW_DAYS
 from lms_desktop.school.grading.regrade_requests import (
     MAX_WINDOW_DAYS,
     RegradeWindowRow,
-    RegradeWindowSet,
 )
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grade_changes.release_dialogs import script_update_banner
@@ -67,8 +66,6 @@ class RegradeSettingsDialog(Dialog):
         text = _("Days after each grade is released")
         self._by_release = named(QRadioButton(text), "regrades.by_release", text)
         self._days = named(SpinBox(), "regrades.days", text)
-        if not self._session.supports(RegradeWindowSet(self._assignment, None, days=PAPER_WINDOW_DAYS)):
-            return form_field(_("Until"), self._until, zone_hint(zone))
         by_date = named(QRadioButton(_("Until")), "regrades.by_date", _("Until"))
         self._days.setRange(1, MAX_WINDOW_DAYS)
         self._days.setValue(window.days or PAPER_WINDOW_DAYS)

@@ -222,10 +222,8 @@ class RubricForm(QWidget):
         self._grading_list: GradingList | None = None
         if is_published:
             notice = _("Students can see the rubric as soon as you save it.")
-        elif context.session.rules_version >= 2:
-            notice = _("Students cannot see the rubric until you publish.")
         else:
-            notice = _("Shown to students once you publish. It is not private, so leave out the answers.")
+            notice = _("Students cannot see the rubric until you publish.")
         self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
         self._keep_shares = check_box(
             "rubric.keep_shares",
@@ -268,7 +266,7 @@ class RubricForm(QWidget):
         rows = self._grading_list.rows if self._grading_list else ()
         has_scores = any(row.latest_grade and row.latest_grade.scores for row in rows)
         kept = inherit_scales(edited, self._base, self._maximum, keep_shares=True)
-        return has_scores and is_reweighted(edited, self._base) and self._session.supports(kept)
+        return has_scores and is_reweighted(edited, self._base)
 
     def _keeps_shares(self, edited: Rubric) -> bool:
         return self._keep_shares.isChecked() and self._can_keep_shares(edited)

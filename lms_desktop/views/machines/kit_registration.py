@@ -6,7 +6,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.people.recovery_kit import register_kit, revoke_kit
 from lms_desktop.i18n import _
-from lms_desktop.school.people.recovery_kit import KitRegister, get_kit
+from lms_desktop.school.people.recovery_kit import get_kit
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.common import label
@@ -16,7 +16,6 @@ from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 
 async def open_kit_dialog(parent: QWidget, context: PageContext) -> None:
     """Offer to register the recovery kit or, if it is registered, to revoke it."""
-    await context.session.require_supported(KitRegister)
     (kit,) = await context.session.query(get_kit)
     dialog = RegisterKitDialog if kit.principal is None else RevokeKitDialog
     dialog(parent, context).open()

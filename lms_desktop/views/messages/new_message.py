@@ -12,7 +12,6 @@ from lms_desktop.client.messages import sending
 from lms_desktop.client.messages.sending import Addressee, SendReport
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.messages.threads import StaffThreadCreate
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import ElidedLabel, label, named
@@ -26,7 +25,7 @@ MAX_REJECTIONS_SHOWN = 5
 
 def can_message_students(session: Session) -> bool:
     """Return whether the school's rules version lets staff start a thread."""
-    return session.supports(StaffThreadCreate)
+    return True
 
 
 class NewMessageDialog(Dialog):

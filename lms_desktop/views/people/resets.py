@@ -16,7 +16,6 @@ from lms_desktop.client.people import people as api
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import AuditRow
-from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.school.years import with_year
@@ -223,7 +222,7 @@ class ToggleActiveDialog(Dialog):
         else:
             title = _("Reactivate {name}'s account?")
             text = _("They will be able to sign in again.")
-        if person.role is Role.STUDENT and context.session.supports(MembershipCorrect):
+        if person.role is Role.STUDENT:
             leaves = _("They leave their courses today. Their report card can still be signed.")
             returns = _("They return to their current courses from today.")
             text = f"{text} {leaves if person.active else returns}"

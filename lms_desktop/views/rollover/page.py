@@ -7,11 +7,10 @@ import asyncio
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.courses.years import load_years, needs_year_setup
+from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.rollover.planning import RolloverPlan
 from lms_desktop.client.rollover.starting import check_rollover, load_rollover, start_next_year
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.views.rollover.form import RolloverForm
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -27,16 +26,12 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.year_chooser import YearChooser
-from lms_desktop.views.years.setup_dialog import YearSetupDialog
 
 MAX_PROBLEMS_SHOWN = 10
 
 
 async def open_next_year(parent: QWidget, context: PageContext) -> None:
     """Go to the page. An existing school first confirms its years. Raises like `open_calendar`."""
-    await context.session.require_supported(RolloverSave)
-    if await needs_year_setup(context.session):
-        await YearSetupDialog(parent, context).ask()
     context.navigate(Route("next_year"))
 
 

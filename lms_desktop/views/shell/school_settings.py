@@ -12,13 +12,9 @@ from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.tutor.languages import describe_safety_languages
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.audit.retention import RetentionSet, get_retention
-from lms_desktop.school.gradebook.terms import TermsSave
-from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE, MAX_IDLE_MINUTES, SchoolEdit
+from lms_desktop.school.audit.retention import get_retention
+from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE, MAX_IDLE_MINUTES
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.report_cards.card_style import CardStyleSet
-from lms_desktop.school.report_cards.class_teachers import RecordsKeeperSet
-from lms_desktop.school.report_cards.closed_terms import TermClose
 from lms_desktop.views.audit.erasure import RetentionDialog
 from lms_desktop.views.cohorts.class_teachers import RecordsKeeperDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
@@ -44,7 +40,6 @@ from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH, FlowLayout
 from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.years.calendar_dialog import open_calendar
-from lms_desktop.wire import added_fields
 
 IDLE_MINUTES = (2, 5, 10, 15, MAX_IDLE_MINUTES)
 
@@ -89,25 +84,20 @@ class SchoolSettingsPage(Page):
         set_visible(self.language, self.session.supports_locales)
         self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
         terms = self._dialog_button(_("School calen&dar ..."), "settings.terms", self._edit_terms)
-        set_visible(terms, self.session.supports(TermsSave))
         access = self._dialog_button(_("&Access settings ..."), "settings.access", self._edit_access)
         access.setToolTip(_("Let students work from home, or sign in with their school account."))
         retention = self._dialog_button(_("Retention period ..."), "settings.retention", self._edit_retention)
-        set_visible(retention, self.session.supports(RetentionSet))
         keeper = button(
             _("Records keeper ..."),
             "settings.keeper",
             on_click=lambda: RecordsKeeperDialog(self, self.context).open(),
         )
-        set_visible(keeper, self.session.supports(RecordsKeeperSet))
         close = self._dialog_button(
             _("Close a term ..."), "settings.close_term", lambda: open_close_term(self, self.context)
         )
-        set_visible(close, self.session.supports(TermClose))
         cards = self._dialog_button(
             _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
         )
-        set_visible(cards, self.session.supports(CardStyleSet))
         return [
             FlowLayout(terms, close, cards, keeper, access, retention, align_left=True),
             form_field(_("&Name"), self.name),
@@ -159,7 +149,6 @@ class SchoolSettingsPage(Page):
             "This applies to invitations used from now on, and changes no existing passphrase."
         )
         field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
-        set_visible(field, session.rules_version >= added_fields(SchoolEdit)["keep_invitation_codes"].version)
         return field
 
     def _build_idle_fields(self) -> QWidget:
@@ -171,7 +160,6 @@ class SchoolSettingsPage(Page):
         fields = wrap_layout(
             hbox(form_field(students, self._student_idle), form_field(staff, self._staff_idle))
         )
-        set_visible(fields, session.rules_version >= added_fields(SchoolEdit)["staff_idle_minutes"].version)
         return fields
 
     def _update_preview(self) -> None:

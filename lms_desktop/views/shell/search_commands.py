@@ -9,8 +9,6 @@ from lms_desktop.client.courses.course import list_courses, load_course_header
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
-from lms_desktop.school.people.passphrases import PassphraseChange
-from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.attendance.routes import lesson_route
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
@@ -75,7 +73,7 @@ def _course_pages(context: PageContext, course: CourseRow, tabs: list[str]) -> I
     if course.is_staff:
         yield PaletteItem(Route("new_assignment", course.course, title), _("New assignment"), title, "plus")
         yield PaletteItem(Route("new_quiz", course.course, title), _("New quiz"), title, "plus")
-    if course.is_staff and context.session.supports(ReportCard):
+    if course.is_staff:
         route = Route("term_grades", course.course, title)
         yield PaletteItem(route, _("Term grades"), title, "grades", _("Report cards"))
 
@@ -88,10 +86,8 @@ def _actions(parent: QWidget, context: PageContext) -> Iterator[PaletteItem]:
         return lambda: dialog_class(parent, context).open()
 
     session = context.session
-    if session.supports(PassphraseChange):
-        yield item(_("Change passphrase ..."), "key", opener(ChangePassphraseDialog), _("password"))
-    if session.supports(ReportCard):
-        yield item(_("Check a report card ..."), "shield", opener(CheckCardDialog))
+    yield item(_("Change passphrase ..."), "key", opener(ChangePassphraseDialog), _("password"))
+    yield item(_("Check a report card ..."), "shield", opener(CheckCardDialog))
     yield item(_("Check this computer"), "machine", opener(DiagnosticsDialog))
     if session.person.role is not Role.STUDENT:
         yield item(_("Back up to a USB stick"), "shield", opener(StickBackupDialog), _("Backups"))

@@ -16,8 +16,6 @@ from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
-from lms_desktop.school.people.passphrases import PassphraseChange
-from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -185,8 +183,6 @@ class SettingsPage(Page):
         return [appearance, hbox(more, None), others]
 
     def _build_passphrase_buttons(self) -> list[QWidget]:
-        if not self.session.supports(PassphraseChange):
-            return []
         change = button(
             _("Change passphrase ..."),
             "settings.change_passphrase",
@@ -199,8 +195,6 @@ class SettingsPage(Page):
         RecoverAutosavesDialog(self, self.context, has_abandoned_work=self._has_abandoned_work).open()
 
     def _build_report_cards(self) -> list[Card]:
-        if not self.session.supports(ReportCard):
-            return []
         check = button(
             _("Check a report card ..."), "settings.check_card", icon_name="shield", on_click=self._check_card
         )
@@ -299,7 +293,7 @@ class SettingsPage(Page):
         self._show_school()
         self._show_pin()
         self._has_abandoned_work = bool(await list_abandoned(self.session))
-        was_reset = self.session.supports(PassphraseChange) and not self.session.decryptor.has_own_key(1)
+        was_reset = not self.session.decryptor.has_own_key(1)
         set_visible(self._recover, was_reset or self._has_abandoned_work)
 
     def _show_school(self) -> None:

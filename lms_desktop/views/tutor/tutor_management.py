@@ -30,7 +30,6 @@ from lms_desktop.client.tutor.languages import language_warning
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.tutor.tutor import TutorHelpLevel, TutorMode, TutorSettingRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.chat_state import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
@@ -166,7 +165,7 @@ class TutorManagementPage(Page):
         for widget in (self._chat_button, self._trial_button):
             widget.setVisible(course.is_staff)  # teaching assistants only read their group's conversations
         self.tabs.setTabVisible(1, course.is_staff)
-        self.tabs.setTabVisible(self.tabs.indexOf(self.skills), self.session.supports(PracticeResults))
+        self.tabs.setTabVisible(self.tabs.indexOf(self.skills), True)
         self.show_settings(await settings_api.list_settings(self.session, course=self._course))
         conversations = await conversations_api.list_course_conversations(self.session, course=self._course)
         self.conversations.show_conversations(course.content.title, conversations)

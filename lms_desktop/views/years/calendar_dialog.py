@@ -17,7 +17,6 @@ from lms_desktop.client.courses.years import (
     fit_year,
     load_years,
     name_year,
-    needs_year_setup,
     new_year,
     save_calendar,
     suggest_year_after,
@@ -29,7 +28,6 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.settings import format_holidays, parse_holidays
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.gradebook.terms import MAX_TERM_NAME_LENGTH, SchoolTerm
 from lms_desktop.school.years import MAX_YEAR_NAME_LENGTH, SchoolYear, current_year
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -52,7 +50,6 @@ from lms_desktop.views.widgets.date_field import check_dates
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.due_date_edit import DayEdit
 from lms_desktop.views.widgets.year_chooser import YearChooser
-from lms_desktop.views.years.setup_dialog import YearSetupDialog
 
 YEAR_WIDTH = 220
 HOLIDAYS_HEIGHT = 70
@@ -416,12 +413,6 @@ async def open_calendar(parent: QWidget, context: PageContext) -> None:
         FeatureUnavailableError: Some computers have not been updated.
     """
     session = context.session
-    await session.require_supported(CalendarSave)
-    if await needs_year_setup(session):
-        setup = YearSetupDialog(parent, context)
-        setup.accepted.connect(lambda: context.run_in_background(open_calendar(parent, context)))
-        setup.open()
-        return
     years = await load_years(session)
     terms = await load_terms(session, deleted=True)
     CalendarDialog(parent, context, years, terms, await load_closed_terms(session)).open()

@@ -133,8 +133,7 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
             h("button.button.primary", _("Ask")),
             action=call("tutor.ask", topic=topic),
         ),
-        session.supports(CHECK_WORK)
-        and h("div.actions", button(_("Check my work"), call("tutor.check_work", topic=topic))),
+        h("div.actions", button(_("Check my work"), call("tutor.check_work", topic=topic))),
         h("p.muted", _("Course staff can read your conversations with the tutor.")),
         disclosure(_("Unsafe or in crisis? Get help"), _help(get_safety_message(session), topic, "")),
         subtitle=subject.content.title,

@@ -193,8 +193,6 @@ async def remember_revealed(bank: ItemBank, title: str, question_ids: Collection
 
     Before rules version 3 this does nothing, and only the draft's own copy of the questions is compared.
     """
-    if bank.session.rules_version < RevealedQuestions.POLICY.since:
-        return
     ids = sorted(question_ids)
     for start in range(0, len(ids), MAX_REVEALED_IDS):
         content = RevealedQuestions(title, tuple(ids[start : start + MAX_REVEALED_IDS]))

@@ -182,9 +182,6 @@ class ItemDialog(Dialog):
 
     def _practice_tabs(self) -> list[tuple[str, tuple[QWidget, ...]]]:
         """Return the titles and contents of the tabs for hints, skills and attribution."""
-        if not self._session.supports(replace(self._original, skills=("",))):
-            notice = _("To add hints, skills or a source, first update every computer in the school.")
-            return [(_("Hints"), (Banner(notice),))]
         skills = form_field(
             _("Skills"), self.skills, _("One per line. Give a skill the same name in every question.")
         )

@@ -21,7 +21,6 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _, pgettext
-from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
@@ -157,7 +156,7 @@ class ItemAnalysisTab(QWidget):
         ]
         rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
-        can_correct = not key.settings.practice or self._page.session.supports(PracticeKey)
+        can_correct = True
         self._correct.setVisible(results.grading_list.course.is_staff and can_correct)
         self._withdraw.setVisible(results.grading_list.course.is_staff)
         if rows and self.table.selected_row() is None:

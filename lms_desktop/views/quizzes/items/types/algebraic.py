@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QGridLayout, QWidget
 from lms_desktop.assessment.algebra.comparison import Domains
 from lms_desktop.assessment.numbers import localise_numbers
 from lms_desktop.assessment.readings import FORM_TITLES, read_input, written_rules
-from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.quizzes.items.answer_widget import TextInput
@@ -95,8 +94,6 @@ class AlgebraicEditor(BodyEditor):
         self.bind("variables", TextInput(f"{self.prefix}.variables", title), title, hint)
         self._domains = _DomainsInput(f"{self.prefix}.domain")
         self.bind("domains", self._domains)
-        if not self.supports(Algebraic(domains=(("x", "positive"),))):
-            self._domains.hide()
         expression = partial(NumberKeyInput, locale=self.number_locale)
         columns = (EditorColumn("text", _("Accepted answer"), expression), *credit_columns())
         self.bind(
@@ -107,8 +104,7 @@ class AlgebraicEditor(BodyEditor):
         self.layout().addWidget(self._readings)
         title = _("Required form")
         self.bind("form", ChoiceInput(f"{self.prefix}.form", title, FORM_TITLES), title)
-        if self.supports(Algebraic(simplified=True)):
-            self.bind_flag("simplified", _("Must be simplified, as far as the accepted answer"))
+        self.bind_flag("simplified", _("Must be simplified, as far as the accepted answer"))
         self.on_edit()
 
     def on_edit(self, *_args: object) -> None:

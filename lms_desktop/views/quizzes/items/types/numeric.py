@@ -126,14 +126,13 @@ class _UnitRows(RowsEditor):
 class NumericEditor(BodyEditor):
     def build(self) -> None:
         body: Numeric = self.original
-        has_relative = self.supports(NumericAnswer("", is_relative=True))
+        has_relative = True
         title = _("Tolerance (0.5 or 1%)") if has_relative else _("Tolerance (±)")
         self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title, self.number_locale))
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
-        if self.supports(Numeric(form="simplified")):
-            title = _("Required form")
-            self.bind("form", ChoiceInput(f"{self.prefix}.form", title, _FORM_TITLES), title)
+        title = _("Required form")
+        self.bind("form", ChoiceInput(f"{self.prefix}.form", title, _FORM_TITLES), title)
 
         self._unit = self._drop_down("unit", _("Unit"), _UNIT_TITLES, _unit_choice(body))
         self._unit_penalty = CreditInput(
@@ -144,8 +143,6 @@ class NumericEditor(BodyEditor):
         self._units = _UnitRows(f"{self.prefix}.units", self.number_locale)
         self._units.set_value(body.units)
         titles = dict(_PERCENT_TITLES)
-        if not self.supports(Numeric(percent_is_hundredths=True)):
-            del titles["hundredths"]
         self._percent = self._drop_down("percent", _("Percent sign"), titles, _percent_choice(body))
         self._figures = TextInput(f"{self.prefix}.significant_figures", _("Significant figures"))
         self._figures.setMaxLength(4)
@@ -168,7 +165,7 @@ class NumericEditor(BodyEditor):
             )
         )
         self._figures.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        self._figures.parentWidget().setVisible(self.supports(Numeric(significant_figures=1)))
+        self._figures.parentWidget().setVisible(True)
         for field in (*fields, self._units):
             field.changed.connect(self.on_edit)
         self.on_edit()

@@ -1,7 +1,6 @@
 """The widgets for short-answer questions."""
 
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
-from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, TextInput
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor, EditorColumn, RowsEditor, credit_columns
@@ -23,6 +22,5 @@ class ShortAnswerEditor(BodyEditor):
             RowsEditor(f"{self.prefix}.answers", columns, WeightedAnswer("", FULL_CREDIT), _("Add answer")),
         )
         self.bind_flag("case_sensitive", _("Case must match"))
-        if self.supports(ShortAnswer(ignore_accents=True)):
-            self.bind_flag("ignore_accents", _("Ignore accents, hamza, Arabic vowel marks and nukta"))
+        self.bind_flag("ignore_accents", _("Ignore accents, hamza, Arabic vowel marks and nukta"))
         self.bind_flag("wildcards", _("* matches any text"))
