@@ -5,7 +5,7 @@
     python3 packaging/bootstrap.py demo --web          also serve the students' web page
     python3 packaging/bootstrap.py lint                check style, types, layers and the documentation
     python3 packaging/bootstrap.py test [ARGS]         run the quick test tier
-    python3 packaging/bootstrap.py test --integration  run the other process, cluster and UI tests
+    python3 packaging/bootstrap.py test --integration  run the other unit, process, cluster and UI tests
     python3 packaging/bootstrap.py test --llm          run the tests that use real language models
     python3 packaging/bootstrap.py test --all          run all of these, plus campaigns, installers and Wine
     python3 packaging/bootstrap.py test --coverage     also measure coverage, with any tier
@@ -139,8 +139,8 @@ TIERS: "dict[str, dict[str, tuple[str, ...]]]" = {
 """The pytest runs of each tier. `tests/tiers.py` assigns the tests."""
 TIER_CONTENTS = {
     "lint": "style, types, layers and scans of the source and documentation",
-    "quick": "unit tests and one process or UI test per feature",
-    "integration": "the other process, cluster and UI tests, restore and upgrade",
+    "quick": "rules, scoring, cryptography, Raft, a restore and the demo lesson",
+    "integration": "the other unit, process, cluster and UI tests",
     "llm": "real answers from transformers and llama.cpp",
     "all": "all of these, fault campaigns, installers and Wine",
 }

@@ -22,7 +22,7 @@ from lms_desktop.views import load_qt
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
 from tests.support.templates import Templates
-from tests.tiers import may_have_tests, tier_of
+from tests.tiers import TESTS, line_in_quick_list, may_have_tests, tier_of
 
 gc.set_threshold(50_000)  # imports allocate many objects but little garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
@@ -70,6 +70,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
+    if not _has_selection(config):
+        config.option.tier = "quick"
+    _configure_hypothesis(config)
+
+
+def _has_selection(config: pytest.Config) -> bool:
+    """Return whether the command line names a tier, markers, or a path inside the tests' folder."""
+    if config.getoption("tier") or config.getoption("markexpr"):
+        return True
+    if config.args_source is pytest.Config.ArgsSource.TESTPATHS:
+        return False
+    return any(not TESTS.is_relative_to(Path(argument).resolve()) for argument in config.args)
+
+
+def _configure_hypothesis(config: pytest.Config) -> None:
     """Make Hypothesis independent of the machine's speed and of earlier runs."""
     seed = config.getoption("seed")
     if seed is not None:
@@ -83,6 +98,11 @@ def pytest_configure(config: pytest.Config) -> None:
         suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile("lms")
+
+
+def pytest_report_header(config: pytest.Config) -> list[str]:
+    tier = config.getoption("tier")
+    return [f"tier: {tier} (select other tests with --tier, -m or a path)"] if tier else []
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:
@@ -104,16 +124,16 @@ def seed(pytestconfig: pytest.Config) -> int:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    if collection_path.match("test_*.py") and not may_have_tests(collection_path, config.getoption("tier")):
+    if not may_have_tests(collection_path, config.getoption("tier")):
         return True
     return None
 
 
+@pytest.hookimpl(tryfirst=True)  # before pytest-random-order shuffles the tests
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if wanted := config.getoption("tier"):
-        tiers = {item: tier_of(item.path, {marker.name for marker in item.iter_markers()}) for item in items}
-        config.hook.pytest_deselected(items=[item for item in items if tiers[item] != wanted])
-        items[:] = [item for item in items if tiers[item] == wanted]
+        config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != wanted])
+        items[:] = sorted((item for item in items if tier_of(item) == wanted), key=line_in_quick_list)
 
 
 def pytest_collection_finish() -> None:

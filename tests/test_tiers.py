@@ -1,4 +1,4 @@
-"""The tiers share the tests between them, and the quick one covers every feature."""
+"""The tiers share the tests between them, and plain `pytest` runs the quick one."""
 
 import subprocess
 import sys
@@ -6,7 +6,7 @@ from itertools import chain
 
 import pytest
 
-from tests.tiers import INTEGRATION_PATHS, TESTS, may_have_tests
+from tests.tiers import QUICK_LIST, TESTS
 
 
 def collect(*options: str) -> list[str]:
@@ -15,7 +15,6 @@ def collect(*options: str) -> list[str]:
     return [line for line in output.splitlines() if "::" in line]
 
 
-@pytest.mark.integration
 def test_each_test_outside_the_full_tier_runs_in_exactly_one_tier() -> None:
     paths = ("tests/text", "tests/sim", "tests/tutor/retrieval", "tests/node/machine")
     tests = {tier: collect("--tier", tier, *paths) for tier in ("lint", "quick", "integration", "llm")}
@@ -24,12 +23,20 @@ def test_each_test_outside_the_full_tier_runs_in_exactly_one_tier() -> None:
     assert sorted(chain(*tests.values())) == sorted(collect("-m", "llm or not slow", *paths))
 
 
-def test_every_feature_has_a_process_or_ui_test_in_the_quick_tier() -> None:
-    features = {path.parent.name for path in TESTS.parent.glob("lms_desktop/school/*/__init__.py")}
-    files = (*TESTS.glob("views/*/test_*.py"), *TESTS.glob("e2e/*/test_*.py"))
-    assert "quizzes" in features
-    assert features - {path.parent.name for path in files if may_have_tests(path, "quick")} == set()
+def test_plain_pytest_runs_the_quick_tier_and_builds_no_installer() -> None:
+    tests = collect()
+    assert {TESTS.parent / name.partition("::")[0] for name in tests} == {file for file, _ in QUICK_LIST}
+    assert not [name for name in tests if name.startswith("tests/packaging/")]
+    assert [name for name in tests if "/test_demo.py" in name] == tests[:1], "the longest test starts first"
+    assert collect("tests") == tests
 
 
-def test_integration_paths_exist() -> None:
-    assert [prefix for prefix in INTEGRATION_PATHS if not any(TESTS.glob(f"{prefix}*"))] == []
+def test_a_path_selects_tests_outside_the_quick_tier() -> None:
+    assert collect("tests/test_tiers.py")
+
+
+@pytest.mark.lint
+def test_the_quick_list_names_files_and_tests_that_exist() -> None:
+    for file, function in QUICK_LIST:
+        assert file.is_file()
+        assert not function or f"def {function}(" in file.read_text("utf-8")

@@ -20,6 +20,12 @@ jobs:
       matrix:
         os: [ubuntu-24.04, windows-2025]
         python: ["3.11", "3.14"]
+        command:
+          - lint
+          - test
+          - test --integration tests/views
+          - test --integration tests/e2e
+          - test --integration --ignore=tests/views --ignore=tests/e2e
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
@@ -33,9 +39,4 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: packaging/constraints.txt
-      - name: Lint and types
-        run: python packaging/bootstrap.py lint
-      - name: Quick tests
-        run: python packaging/bootstrap.py test
-      - name: Integration tests
-        run: python packaging/bootstrap.py test --integration
+      - run: python packaging/bootstrap.py ${{ matrix.command }}

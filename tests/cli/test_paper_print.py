@@ -9,8 +9,6 @@ from pypdf import PdfReader
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.cli.paper import main
 
-pytestmark = pytest.mark.integration
-
 GIFT = """
 Which planet is nearest to the Sun? {=Mercury ~Venus ~Mars ~Earth ~Saturn}
 

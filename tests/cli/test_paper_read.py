@@ -13,8 +13,6 @@ from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.cli.main import main
 from tests.support.paper import Mark, WrittenPage, image_file, render_pages, scan, scanner_pdf, write_copies
 
-pytestmark = pytest.mark.integration
-
 QUESTIONS = """
 Which is prime? {=7 ~8 ~9 ~10}
 

@@ -48,8 +48,6 @@ from tests.support.polling import eventually
 from tests.support.rollover import class_lists, reach_last_day
 from tests.support.shell import HEADER, IMPORT, ROSTER, Shell, read_csv
 
-pytestmark = pytest.mark.integration
-
 LAUNCHER = """
 import sys
 from lms_desktop.cli.main import main

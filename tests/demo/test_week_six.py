@@ -106,7 +106,6 @@ def test_the_clock_never_goes_back_or_ahead(tmp_path: Path) -> None:
     assert real_ms() <= follower() <= real_ms()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("file", "options"),
     [
@@ -126,7 +125,6 @@ def test_the_demo_node_refuses_to_serve_a_real_school(
     assert [path.name for path in tmp_path.iterdir()] == [file]
 
 
-@pytest.mark.integration
 def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool) -> None:
     async def scenario() -> None:
         seeding = asyncio.create_task(school.seed(lambda _stage: None))
@@ -142,7 +140,6 @@ def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool)
     asyncio.run(scenario())
 
 
-@pytest.mark.integration
 @pytest.mark.real_kdf
 def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(school: WeekSixSchool) -> None:
     async def scenario() -> None:

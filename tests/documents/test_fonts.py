@@ -25,7 +25,6 @@ for text in ("محمد", "कमल"):
 """
 
 
-@pytest.mark.integration
 @pytest.mark.skipif(sys.platform != "linux", reason="hides the system's fonts through fontconfig")
 def test_the_window_font_has_arabic_and_devanagari_in_both_weights(tmp_path: Path) -> None:
     config = tmp_path / "fonts.conf"

@@ -114,7 +114,6 @@ def test_converters_never_see_links_to_external_content(target: str) -> None:
     assert b"logo.png" not in OfficePackage(files.odf("text", image)).to_bytes()
 
 
-@pytest.mark.smoke
 def test_paragraph_that_crosses_a_page_break_is_split_between_sentences() -> None:
     printed = [
         "Header\nRivers run down-\nhill. 1",

@@ -79,7 +79,6 @@ def materials(tmp_path: Path) -> str:
     return str(folder)
 
 
-@pytest.mark.smoke
 def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Path) -> None:
     earlier = tmp_path / "demo-output" / "run-1" / "receipt.pdf"
     earlier.parent.mkdir(parents=True)

@@ -133,7 +133,6 @@ async def add_secret_work(room: Classroom, *paths: Path, course_id: int = 0) -> 
     return sent.record_id
 
 
-@pytest.mark.smoke
 def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         student, staff = classroom.students[0], classroom.instructor

@@ -350,7 +350,6 @@ def test_a_divided_page_has_room_for_the_instructors_additions(read: Read) -> No
     assert all(len(page.text) < MAX_PAGE_LENGTH - 4_000 for page in pages(model))
 
 
-@pytest.mark.integration
 def test_a_paragraph_of_ten_thousand_formulas_is_split_between_them(read: Read) -> None:
     model = read(epub_book({"a": f"<p>{f'So {FORMULA}, ' * 10_000}</p>"}))
     assert sum(content_to_html(page.text).count(MATHML) for page in pages(model)) == 10_000

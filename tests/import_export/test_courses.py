@@ -398,7 +398,6 @@ def test_only_the_selected_files_of_a_folder_are_published(tmp_path: Path) -> No
     assert outline(model) == "[Gabarito], Acids, [Soluciones], Lab, Solutions, [Bases], [Notes]"
 
 
-@pytest.mark.integration
 def test_drafts_beyond_the_limit_are_reported(tmp_path: Path) -> None:
     files = {f"{number}.csv": "x" for number in range(MAX_DRAFTS + 1)} | {"last.csv": "x"}
     *_drafts, excess, last = read_source(pack(tmp_path / "course", files), tmp_path, "last").model.items

@@ -17,7 +17,6 @@ from tests.support.polling import eventually
 from tests.support.slow_disk import LOG_FILES, STALLED_MS, SlowDisk, can_slow_disks
 
 pytestmark = [
-    pytest.mark.integration,
     pytest.mark.skipif(not can_slow_disks(), reason="needs Linux and a C compiler"),
 ]
 

@@ -1,13 +1,10 @@
 """Replication and leader failover with three real node processes."""
 
-import pytest
-
 from lms_desktop.school.people.people import list_people
 from tests.node.processes import ProcessCluster
 from tests.support.polling import until
 
 
-@pytest.mark.smoke
 def test_a_killed_leader_is_replaced_and_no_write_is_lost(three_nodes: ProcessCluster) -> None:
     for number, node in enumerate(three_nodes.machines):
         three_nodes.add_person(node, f"before{number}")

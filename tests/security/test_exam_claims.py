@@ -190,7 +190,6 @@ def test_a_checkpoint_cannot_backdate_answers(room: Classroom) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("trick", "expected"),
     [

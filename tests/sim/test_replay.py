@@ -19,7 +19,6 @@ def test_segment_is_repaired_before_any_peer_has_compacted_it(seed: int) -> None
     assert World(seed).run().counts["segments requested early"]
 
 
-@pytest.mark.smoke
 def test_voter_catches_up_when_only_the_leader_knows_of_its_rollback() -> None:
     assert World(14539).run().counts["disk rollbacks"]
 

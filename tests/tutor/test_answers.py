@@ -14,8 +14,6 @@ from lms_desktop.tutor.retrieval import reranker
 from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.bench.answers import SAMPLE, judge
 
-pytestmark = pytest.mark.integration
-
 ROWS = list(csv.DictReader((SAMPLE / "questions.csv").read_text("utf-8").splitlines()))
 NEAR_MISS = "what do white blood cells do"  # the course has red ones, so mMARCO answers with a warning
 

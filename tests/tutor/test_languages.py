@@ -116,7 +116,6 @@ def test_labelled_clusters_are_separated_only_by_real_gaps(
     assert texts_of(painted_pdf(tmp_path / "a.pdf", [*"पानी"], operators)) == {expected}
 
 
-@pytest.mark.integration
 def test_setting_the_language_rereads_a_legacy_font_and_keeps_english(
     index: IndexStore, tmp_path: Path
 ) -> None:
@@ -125,7 +124,6 @@ def test_setting_the_language_rereads_a_legacy_font_and_keeps_english(
     assert read(index, path, "Deva") == ([HINDI_LINE, ENGLISH_LINE], "")
 
 
-@pytest.mark.integration
 def test_a_missing_model_is_reported_until_it_is_reinstalled(index: IndexStore, tmp_path: Path) -> None:
     path = legacy_font_pdf(tmp_path / "a.pdf")
     with pytest.MonkeyPatch.context() as patch:
@@ -136,7 +134,6 @@ def test_a_missing_model_is_reported_until_it_is_reinstalled(index: IndexStore, 
     assert read(index, path, "Deva") == ([HINDI_LINE, ENGLISH_LINE], "")
 
 
-@pytest.mark.integration
 def test_a_scan_is_read_in_arabic_and_reported_in_an_unsupported_script(
     index: IndexStore, tmp_path: Path
 ) -> None:
@@ -172,7 +169,6 @@ def test_staff_are_warned_about_languages_that_are_not_covered() -> None:
     assert "safety check" in language_warning(get_locale("am"))
 
 
-@pytest.mark.integration
 def test_tutor_try_answers_in_three_languages(tmp_path: Path) -> None:
     folder = tmp_path / "course"
     folder.mkdir()

@@ -21,8 +21,6 @@ from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor.courses import make_question
 from tests.tutor.worksheets import SHEET, SOLUTIONS, TEXTS, assignments
 
-pytestmark = pytest.mark.integration
-
 AGAIN = "i still dont get it"
 CHANCE, OSMOSIS, RAISIN, EROSION, CANYON = range(10, 15)
 MATERIALS = {

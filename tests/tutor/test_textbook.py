@@ -16,8 +16,6 @@ from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.tutor.courses import make_question
 from tests.tutor.textbook import role
 
-pytestmark = pytest.mark.integration
-
 FORCES = "".join(
     [
         "## Friction\n\nFriction is a nuisance in engines. Tiny bumps on surfaces cause friction.\n\n",

@@ -123,7 +123,6 @@ def test_record_type_is_unknown_until_the_upgrade(note_type: type[RecordContent]
     room.world.accept(room.instructor, save)
 
 
-@pytest.mark.integration
 def test_app_queues_no_addition_before_the_upgrade(
     templates: Templates, note_type: type[RecordContent]
 ) -> None:

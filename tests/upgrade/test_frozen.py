@@ -66,7 +66,6 @@ def test_next_release_freezes_scores_for_every_question_type(tmp_path: Path) -> 
     assert kinds == BODY_TYPES.keys()
 
 
-@pytest.mark.integration
 @each_release
 def test_rules_keep_their_outcomes_and_effects(release: Path) -> None:
     assert not changed_rule(load_trace(release / RULES_FILE))
@@ -98,7 +97,6 @@ def test_release_cannot_be_frozen_again() -> None:
         freeze(FROZEN / "0.1.0")
 
 
-@pytest.mark.integration
 def test_incompatible_build_cannot_be_frozen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "MAX_DRAFTS", limits.MAX_DRAFTS + 1)
     with pytest.raises(SystemExit, match="MAX_DRAFTS"):

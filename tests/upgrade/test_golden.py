@@ -86,7 +86,6 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
 
 
 @every_release
-@pytest.mark.smoke
 @pytest.mark.real_kdf
 @pytest.mark.parametrize("days_later", [1, 3653])
 def test_school_opens_on_another_computer(release: Path, days_later: int, tmp_path: Path) -> None:
@@ -94,7 +93,6 @@ def test_school_opens_on_another_computer(release: Path, days_later: int, tmp_pa
 
 
 @every_release
-@pytest.mark.smoke
 @pytest.mark.real_kdf
 def test_backup_restores_ten_years_later(release: Path, tmp_path: Path) -> None:
     async def restore(node: DemoNode) -> None:
@@ -109,7 +107,6 @@ def test_backup_restores_ten_years_later(release: Path, tmp_path: Path) -> None:
 
 
 @every_release
-@pytest.mark.smoke
 def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_path: Path) -> None:
     """The state digest does not cover table contents, so compare every column that both releases have."""
     golden, data = unpack(release, tmp_path), tmp_path / "A" / "machine"
@@ -153,14 +150,12 @@ def test_archived_submissions_are_read_once_the_archive_is_updated(release: Path
     assert read_submissions(data, cluster)
 
 
-@pytest.mark.integration
 def test_this_build_writes_a_small_complete_golden_school(tmp_path: Path) -> None:
     asyncio.run(write_golden_school(tmp_path / "release"))
     assert (tmp_path / "release" / ARCHIVE_FILE).stat().st_size < 3 << 20
     asyncio.run(assert_opens(tmp_path / "release", tmp_path / "school", 1))
 
 
-@pytest.mark.integration
 @pytest.mark.real_kdf
 def test_confirming_school_years_changes_nothing_that_users_see(tmp_path: Path) -> None:
     async def confirm(node: DemoNode) -> None:

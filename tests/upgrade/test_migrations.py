@@ -157,7 +157,6 @@ def test_disk_too_full_to_open_a_database_names_the_version(
     assert contents(folder) == before
 
 
-@pytest.mark.integration
 def test_next_start_resumes_the_archives_and_replays_a_refused_one_only_once(
     folder: Path, tmp_path: Path
 ) -> None:
@@ -228,7 +227,6 @@ def test_unusable_data_is_refused_untouched(folder: Path, name: str, script: str
     assert contents(folder) == before
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("script", ["PRAGMA user_version=99", "UPDATE ledger_state SET digest = head"])
 def test_service_app_doctor_and_admin_commands_name_the_version(
     folder: Path,

@@ -38,7 +38,7 @@ from tests.upgrade.golden.opening import another_computer, unpack
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.rescoring.write import gradebook_points, take_quiz
 
-pytestmark = [pytest.mark.integration, pytest.mark.real_kdf]
+pytestmark = pytest.mark.real_kdf
 
 SAVED = {"mia": [100, 100, 0, 50], "yusuf": [100, 0, 0, 50], "zofia": [100, 100, 0, 0]}
 

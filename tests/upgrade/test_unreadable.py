@@ -44,8 +44,6 @@ from tests.support.newer_app import newer_app
 from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture
 def room(templates: Templates) -> Iterator[Classroom]:

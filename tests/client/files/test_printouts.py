@@ -20,8 +20,6 @@ from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.wordlist import words_as_digits
 
-pytestmark = pytest.mark.integration
-
 CODE = "abacus abode acacia academy accord acorn acre"
 INVITATION = printouts.PrintableInvitation("Zoë Αθηνά Привет", "zoe", Role.STUDENT, CODE, "Lycée Łódź")
 

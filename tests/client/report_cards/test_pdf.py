@@ -20,8 +20,6 @@ from lms_desktop.school.report_cards.cards import CardSubject, CardText
 from lms_desktop.school.report_cards.term_reports import AttendanceCounts, ReportedTotal, TermFigures
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE, INDIA, KENYA, card, in_class
 
-pytestmark = pytest.mark.integration
-
 FIGURES = TermFigures(ReportedTotal(8250, "B"), ReportedTotal(7800, "C"), 2, AttendanceCounts(20, 2, 1, 1))
 SENTENCE = (
     "She explains her reasoning clearly and helps others, but should check her work before submitting it. "

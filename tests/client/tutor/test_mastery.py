@@ -13,8 +13,6 @@ from lms_desktop.school.quizzes.practice_results import MAX_SKILL_LENGTH, PADDED
 from lms_desktop.wire import encode
 from tests.support.quiz_items import ITEMS
 
-pytestmark = pytest.mark.smoke
-
 ZONE = "Pacific/Auckland"
 MONDAY = date(2027, 3, 1)
 NOON = from_local(datetime(2027, 3, 1, 12), ZONE)

@@ -4,8 +4,6 @@ import pytest
 
 from tests.support.paper import print_bubble_test
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.mark.parametrize("answer_sheet", [False, True])
 def test_crops_hide_the_name_and_other_answers(answer_sheet: bool) -> None:

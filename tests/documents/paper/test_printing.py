@@ -48,8 +48,6 @@ from tests.support.paper import Mark, cut_up, render_pages, scanner_pdf, write_c
 from tests.support.polling import until
 from tests.support.quiz_items import ITEMS, sample_quiz
 
-pytestmark = pytest.mark.integration
-
 MM = 720 / 25.4
 DPI = 240
 UNITS_PER_PIXEL = 720 / DPI
@@ -164,7 +162,6 @@ def every_type() -> PrintedTest:
     return printed(sample_quiz(settings=SHUFFLED))
 
 
-@pytest.mark.smoke
 def test_rings_and_codes_are_where_the_layout_says(every_type: PrintedTest) -> None:
     assert_codes_match(every_type)
     for page, ink in zip(all_pages(every_type), inks(every_type.copies), strict=True):

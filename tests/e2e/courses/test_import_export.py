@@ -60,7 +60,6 @@ def mbz(tmp_path: Path) -> Path:
     return pack(tmp_path / "biology.mbz", moodle_course().finish())
 
 
-@pytest.mark.smoke
 def test_hidden_content_stays_encrypted_until_it_is_published(classroom: Classroom, mbz: Path) -> None:
     async def scenario() -> None:
         omar, mia, course = classroom.instructor, classroom.students[0], classroom.course

@@ -41,7 +41,6 @@ from tests.support.polling import eventually
 from tests.support.small_school.gradebook import seed_gradebook
 
 
-@pytest.mark.smoke
 def test_late_missing_and_exempt_work(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         mia, instructor = classroom.students[0], classroom.instructor

@@ -53,7 +53,6 @@ def test_doctor_warns_if_the_folder_is_not_set(classroom: Classroom, monkeypatch
         )
 
 
-@pytest.mark.smoke
 def test_only_a_students_own_login_is_linked(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         (student, classmate), staff = classroom.students, classroom.instructor

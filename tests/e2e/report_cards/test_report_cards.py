@@ -71,7 +71,6 @@ def text_of(pdf: bytes) -> str:
     return " ".join(" ".join(page.extract_text() for page in PdfReader(io.BytesIO(pdf)).pages).split())
 
 
-@pytest.mark.smoke
 def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
     async def scenario(year: Year) -> None:
         omar = classroom.instructor

@@ -42,7 +42,6 @@ async def start(room: Classroom, choices: RolloverChoices | None = None) -> int:
     return successor.course
 
 
-@pytest.mark.smoke
 @async_test
 async def test_a_rollover_that_is_cut_off_after_every_write_completes(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch

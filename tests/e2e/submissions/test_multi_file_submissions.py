@@ -49,7 +49,6 @@ async def submit_and_open(
     return await submit.open_own_submission(session, version=page.current_version)
 
 
-@pytest.mark.smoke
 def test_folder_is_submitted_and_one_file_replaced(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         student, assignment, files = (

@@ -137,7 +137,6 @@ def test_stalled_job_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     assert caught.value.code == "backup_stalled"
 
 
-@pytest.mark.integration
 @pytest.mark.skipif(sys.platform == "win32", reason="a virtual environment's Python runs in a child process")
 def test_silent_job_that_is_computing_has_not_stalled(monkeypatch: pytest.MonkeyPatch) -> None:
     busy = "import time\nend = time.monotonic() + 4\nwhile time.monotonic() < end: pass\n"

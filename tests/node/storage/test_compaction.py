@@ -86,7 +86,6 @@ def test_full_segment_of_applied_entries_stays_in_rows(tmp_path: Path) -> None:
     assert is_compaction_due(storage, 2 * SIZE)
 
 
-@pytest.mark.integration
 def test_compaction_resumes_after_crash_at_any_step(tmp_path: Path) -> None:
     entries = make_entries(2 * SIZE + 3)
     (tmp_path / "whole").mkdir()
@@ -169,7 +168,6 @@ def test_rollback_restores_base_and_rows(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("part", ["index", "data"])
-@pytest.mark.integration
 def test_corruption_of_any_segment_byte_is_detected(tmp_path: Path, part: str) -> None:
     entries = make_entries(2 * SIZE)
     storage = storage_with(tmp_path, entries)

@@ -180,7 +180,6 @@ def chained_entries(count: int) -> list[Entry]:
     return entries
 
 
-@pytest.mark.integration
 def test_bit_flips_are_detected_or_harmless(tmp_path: Path) -> None:
     """No flipped bit may silently change a vote or an entry."""
     entries = chained_entries(60)

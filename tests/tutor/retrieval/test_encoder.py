@@ -173,7 +173,6 @@ def test_unloadable_runtime_is_reported(monkeypatch: pytest.MonkeyPatch) -> None
         load_encoder(prefer_addon=False)
 
 
-@pytest.mark.integration
 def test_onnx_runtime_records_no_telemetry(tmp_path: Path) -> None:
     """By default it stores a device ID and a queue of events for upload in the user's cache folder."""
     script = "from lms_desktop.tutor.retrieval.encoder import *; load_encoder(False).encode(['why?'])"
@@ -182,7 +181,6 @@ def test_onnx_runtime_records_no_telemetry(tmp_path: Path) -> None:
     assert not list(tmp_path.rglob("Microsoft"))
 
 
-@pytest.mark.integration
 def test_onnx_encoder_does_not_import_torch() -> None:
     check = (
         "import sys; from lms_desktop.tutor.retrieval.encoder import load_encoder;"

@@ -8,8 +8,6 @@ from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.glossary import find_definitions
 from tests.tutor.textbook import role
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.mark.parametrize(
     ("question", "expected"),

@@ -58,7 +58,6 @@ def test_files_are_verified_again_only_after_a_change(tmp_path: Path) -> None:
     assert verified == ["new", "edited", "other release"]
 
 
-@pytest.mark.integration
 def test_second_start_does_not_quantise(monkeypatch: pytest.MonkeyPatch) -> None:
     load_encoder(prefer_addon=False)
     load_reranker(prefer_addon=False)
@@ -67,7 +66,6 @@ def test_second_start_does_not_quantise(monkeypatch: pytest.MonkeyPatch) -> None
     assert load_reranker(prefer_addon=False).score("why?", ["Because."]).any()
 
 
-@pytest.mark.integration
 def test_embeddings_are_the_same_without_a_writable_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

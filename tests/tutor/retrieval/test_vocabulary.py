@@ -5,8 +5,6 @@ import pytest
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.vocabulary import KEY_WORD_IMPORTANCE, Vocabulary
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.mark.parametrize(
     ("question", "missing"),

@@ -17,8 +17,6 @@ from lms_desktop.tutor.worker.indexer import IndexedCourse
 from tests.tutor import pdfs
 from tests.tutor.courses import make_question
 
-pytestmark = pytest.mark.integration
-
 LUNGS = (
     "The lungs exchange oxygen and carbon dioxide between the air and the blood.",
     "Alveoli have thin walls and a large surface, so that gases diffuse quickly.",

@@ -77,7 +77,6 @@ def new_comment(row: GradingRow, text: str) -> AnnotationEdit:
     )
 
 
-@pytest.mark.smoke
 def test_student_sees_and_exports_annotations_after_release(grader, scenario, open_app, tmp_path) -> None:
     grader.window.resize(1366, 768)
     resubmit(grader, scenario, resource("courses", "sample-halving-1.pdf"))

@@ -64,7 +64,6 @@ def type_keys(actor: Actor, keys: str) -> None:
     QTest.keyClicks(actor.page.grid, keys)
 
 
-@pytest.mark.smoke
 def test_thirty_students_with_three_absences_take_seven_clicks_and_one_command(
     omar: Actor, course: int
 ) -> None:

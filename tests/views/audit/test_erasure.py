@@ -23,7 +23,6 @@ def _select_person(actor: Actor, username: str) -> None:
     table.select(next(row.person for row in table.rows.rows if row.username == username))
 
 
-@pytest.mark.smoke
 def test_personal_data_is_erased_after_typed_confirmation(ines: Actor) -> None:
     session = ines.window.session
     ines.run(people.add_person(session, person=NewPerson("quentin", NAME)))

@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
@@ -35,7 +34,6 @@ def open_roster(actor: Actor, path: Path, text: str) -> None:
     actor.settle()
 
 
-@pytest.mark.smoke
 def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_path: Path) -> None:
     ines, path = open_app("A").sign_in("ines"), tmp_path / "7b.csv"
     session, roster = ines.window.session, "First name,Last name,Email,House\nNils,Holm,nils@x.org,7B\n"

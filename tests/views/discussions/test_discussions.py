@@ -84,7 +84,6 @@ def follow(actor: Actor, kind: InboxKind) -> DiscussionPanel:
     return open_topic(actor, route)
 
 
-@pytest.mark.smoke
 def test_a_post_is_approved_answered_reported_and_hidden(omar: Actor, mia: Actor, open_app) -> None:
     topic = publish(omar, topic_mode=TopicMode.APPROVE_FIRST)
     markup = '<img src="http://localhost/x.png"> ![a](file:///etc/passwd) **Yes**'

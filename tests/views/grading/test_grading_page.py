@@ -78,7 +78,6 @@ def submitted_rows(actor: Actor) -> list[GradingRow]:
     return [row for row in actor.page.list.rows.rows if row.current_version is not None]
 
 
-@pytest.mark.smoke
 def test_draft_autosaves_once_per_typing_pause(grader: Actor, scenario: GradingScenario) -> None:
     first = submitted_rows(grader)[0]
     select_student(grader, first)

@@ -45,7 +45,6 @@ def test_sole_administrator_sees_warning(ines: Actor) -> None:
     ines.wait_for_text("You are the only administrator.")
 
 
-@pytest.mark.smoke
 def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     ines.press("nav.machines")
     table = ines.page.table

@@ -142,7 +142,6 @@ def write_pdf(path: Path, page_count: int, mode: str = "L") -> Path:
     return path
 
 
-@pytest.mark.smoke
 def test_the_primary_action_leads_from_a_scan_to_grading(sorter: Sorter, tmp_path: Path) -> None:
     actor = sorter.actor
     actor.window.shell.navigate(Route("coursework", sorter.room.assignment))

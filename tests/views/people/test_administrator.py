@@ -34,7 +34,6 @@ def invitation_codes(actor: Actor) -> dict[str, str]:
     return {invitation.username: invitation.code for invitation in actor.find("invitations.table").rows.rows}
 
 
-@pytest.mark.smoke
 def test_added_person_can_redeem_invitation_in_either_sign_in_form(
     ines: Actor, open_app, tmp_path: Path
 ) -> None:

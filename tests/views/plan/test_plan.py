@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from PySide6.QtCore import QMimeData, QPoint, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent
 
@@ -71,7 +70,6 @@ def undo(actor: Actor) -> None:
     actor.settle()
 
 
-@pytest.mark.smoke
 def test_items_are_reordered_by_mouse_and_keyboard(omar: Actor) -> None:
     fill(omar, "ONE a b TWO")
     fill(omar, "c", drafts.save_draft)

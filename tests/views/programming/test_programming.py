@@ -125,7 +125,6 @@ def test_one_point_is_singular() -> None:
 
 
 @pytest.mark.parametrize(("grading", "points"), [(GradingType.POINTS, 100), (GradingType.UNGRADED, 0)])
-@pytest.mark.smoke
 def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading, points: int) -> None:
     room = scenario.classroom
     session, course = room.instructor, room.course

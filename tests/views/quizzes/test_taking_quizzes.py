@@ -66,7 +66,6 @@ def submit(actor: Actor) -> None:
     actor.settle()
 
 
-@pytest.mark.smoke
 def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
     staff, quiz = begin(mia)
     mia.type(answer_field(mia), "Lisbon")

@@ -38,7 +38,6 @@ def show_view(themed_app, qtbot):
     return show
 
 
-@pytest.mark.smoke
 def test_sign_in_by_keyboard(show_view, qtbot) -> None:
     view = show_view(SignInView())
     view.username.setFocus()

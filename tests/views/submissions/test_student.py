@@ -40,7 +40,6 @@ def mia(open_app) -> Actor:
     return open_app("B").sign_in("mia")
 
 
-@pytest.mark.smoke
 def test_wrong_passphrase_fails_and_correct_one_signs_in(open_app, school) -> None:
     actor = open_app("C")
     view = actor.window.sign_in_view

@@ -146,7 +146,6 @@ EXPECTED_BUTTONS = {
 }
 
 
-@pytest.mark.smoke
 def test_every_answer_state_is_accessible_and_has_expected_controls(mia: Actor) -> None:
     for name, state in sample_conversations.states().items():
         mia.page.new_conversation()

@@ -53,7 +53,6 @@ def make_zip(files: dict[str, bytes]) -> bytes:
     return file.getvalue()
 
 
-@pytest.mark.smoke
 def test_each_file_type_has_accessible_view_with_shared_toolbar(view: FileView, run: Runner) -> None:
     for name, data, kind in (
         ("loops.py", CODE, TextView),

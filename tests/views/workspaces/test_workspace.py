@@ -30,7 +30,6 @@ def test_an_essay_offers_a_workspace_only_in_a_menu(open_app: OpenApp, opened: l
     assert zofia.find("workspace.open").text() == "Open folder"
 
 
-@pytest.mark.smoke
 def test_work_follows_the_student_and_is_submitted_in_one_click(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
