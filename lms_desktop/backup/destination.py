@@ -24,6 +24,7 @@ from lms_desktop.backup.errors import BackupError, BackupFolderFullError, Corrup
 from lms_desktop.backup.format import BackupIndex, BackupPart
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
+from lms_desktop.trust import backup_parts
 
 DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
 _DAY_MS = 86_400_000
@@ -161,7 +162,7 @@ class _Folder:
 
 def write_part_file(school_dir: Path, data: bytes) -> None:
     """Store a part atomically under its hash. Its name is durable after `sync_directories`."""
-    path = folders.part_path(school_dir, layout.part_hash(data))
+    path = folders.part_path(school_dir, backup_parts.part_hash(data))
     path.parent.mkdir(exist_ok=True)
     _write_file(path, data)
 

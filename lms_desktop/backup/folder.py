@@ -37,6 +37,7 @@ from lms_desktop.system.platform_hints import (
     GRANT_BACKUP_WRITE_ACCESS,
     SERVICE_PATH_LIMITS,
 )
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.primitives import EncryptionKey
 
 PREFIX: Final = "lms-backup-"
@@ -190,7 +191,7 @@ def read_part(school_dir: Path, part: BackupPart) -> bytes:
         raise _corrupt_part_error(translatable("Part of the backup is missing"), path) from error
     except OSError as error:
         raise unavailable_error(path, error) from error
-    if len(ciphertext) != part.size or layout.part_hash(ciphertext) != part.hash:
+    if len(ciphertext) != part.size or backup_parts.part_hash(ciphertext) != part.hash:
         raise _corrupt_part_error(translatable("Part of the backup is damaged"), path)
     return ciphertext
 
@@ -222,7 +223,7 @@ def verify_backup(path: Path, progress: ProgressCallback, key: EncryptionKey | N
             read_part(path.parent, part)
         else:
             content = read_decrypted_part(path.parent, backup.header, part, key)
-            names_key = names_key or layout.derive_names_key(_genesis(part, content))
+            names_key = names_key or backup_parts.derive_names_key(_genesis(part, content))
             layout.verify_part_name(names_key, part, content)
         done += part.size
         progress(done, total)

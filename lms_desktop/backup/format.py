@@ -24,21 +24,13 @@ from msgspec import Meta
 from lms_desktop import __version__
 from lms_desktop.backup.errors import CorruptBackupError, UnsupportedBackupFormatError
 from lms_desktop.errors import translatable
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.manifest import chunk_hash
 from lms_desktop.trust.primitives import (
-    AEAD_OVERHEAD,
-    BOX_OVERHEAD,
-    KEY_BYTES,
     EncryptionKey,
     SigningKey,
-    decrypt,
     domain_tag,
-    encrypt,
-    encrypt_box,
-    keyed_hash,
-    random_bytes,
-    tagged_hash,
 )
 from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.wire import Count, Hash, Number, Record, WireError, decode, encode
@@ -56,16 +48,10 @@ MAX_LARGE_INDEX_BYTES: Final = 512 << 20
 """The largest index in any format, which is enough to list 7 million parts."""
 MAX_CONTENT_BYTES: Final = 8 << 20
 """The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
-PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + AEAD_OVERHEAD
-MAX_PART_BYTES: Final = MAX_CONTENT_BYTES + PART_OVERHEAD
+MAX_PART_BYTES: Final = MAX_CONTENT_BYTES + backup_parts.PART_OVERHEAD
 MAX_TIME_MS: Final = 253_370_764_799_999
 """The end of the year 9998, which is a valid date in every time zone."""
 
-_PART_TAG = domain_tag("backup-part")
-_FILE_TAG = domain_tag("backup-file")
-_NAME_TAG = domain_tag("backup-name")
-_NAMES_TAG = domain_tag("backup-names")
-_CONTENT_TAG = domain_tag("backup-content")
 
 DisplayTime = Annotated[int, Meta(ge=0, le=MAX_TIME_MS)]
 DisplayLine = Annotated[str, Meta(max_length=200, pattern=r"\A[^\x00-\x1f\x7f-\x9f]*\Z")]
@@ -124,7 +110,7 @@ class BackupPart(Record, gc=False):
     kind: PartKind
     name: Hash
     hash: Hash
-    size: Annotated[int, Meta(ge=PART_OVERHEAD, le=MAX_PART_BYTES)]
+    size: Annotated[int, Meta(ge=backup_parts.PART_OVERHEAD, le=MAX_PART_BYTES)]
 
 
 class BackupIndex(SignedRecord):
@@ -240,46 +226,14 @@ def _corrupt_index_error() -> CorruptBackupError:
 # --- Parts ---
 
 
-def derive_names_key(genesis: bytes) -> bytes:
-    """Derive the key for `part_name` from a school's serialised genesis."""
-    return tagged_hash(_NAMES_TAG, genesis)
-
-
-def content_hash(content: bytes) -> bytes:
-    """Hash the content of a part. Chunks use `manifest.chunk_hash` instead."""
-    return tagged_hash(_CONTENT_TAG, content)
-
-
-def part_name(key: bytes, kind: PartKind, hash_of_content: bytes) -> bytes:
-    """Return a part's deduplication name: a hash of its content, keyed by `derive_names_key`."""
-    return keyed_hash(key, _NAME_TAG, bytes([kind]), hash_of_content)
-
-
-def part_hash(ciphertext: bytes) -> bytes:
-    """Hash a part's ciphertext, which gives its file name."""
-    return tagged_hash(_FILE_TAG, ciphertext)
-
-
-def encrypt_part(
-    recovery_public: bytes, cluster_id: bytes, kind: PartKind, name: bytes, content: bytes
-) -> bytes:
-    """Encrypt a part with a random key. Return the key wrapped for the recovery key, then the ciphertext."""
-    key = random_bytes(KEY_BYTES)
-    return encrypt_box(recovery_public, key) + encrypt(key, content, _associated_data(cluster_id, kind, name))
-
-
 def decrypt_part(key: EncryptionKey, cluster_id: bytes, part: BackupPart, ciphertext: bytes) -> bytes:
     """Decrypt a part with the recovery `key`.
 
     Raises:
         CorruptBackupError: The key is wrong or the part was modified.
     """
-    wrapped_key_size = BOX_OVERHEAD + KEY_BYTES
     try:
-        part_key = key.decrypt_box(ciphertext[:wrapped_key_size])
-        return decrypt(
-            part_key, ciphertext[wrapped_key_size:], _associated_data(cluster_id, part.kind, part.name)
-        )
+        return backup_parts.decrypt_part(key, cluster_id, part.kind, part.name, ciphertext)
     except DecryptionError as error:
         raise CorruptBackupError(
             translatable(
@@ -296,13 +250,9 @@ def verify_part_name(key: bytes, part: BackupPart, content: bytes) -> None:
     Anyone who can write to the folder can encrypt other content under that name, because encryption needs
     only the public recovery key. `key` comes from `derive_names_key`.
     """
-    digest = chunk_hash(content) if part.kind is PartKind.CHUNK else content_hash(content)
-    if part_name(key, part.kind, digest) != part.name:
+    digest = chunk_hash(content) if part.kind is PartKind.CHUNK else backup_parts.content_hash(content)
+    if backup_parts.part_name(key, part.kind, digest) != part.name:
         raise _wrong_content_error()
-
-
-def _associated_data(cluster_id: bytes, kind: PartKind, name: bytes) -> bytes:
-    return _PART_TAG + encode((cluster_id, kind, name))
 
 
 # --- Part contents ---

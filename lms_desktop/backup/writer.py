@@ -19,6 +19,7 @@ from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupHeader, BackupPart, PartKind
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import Manifest
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import WireError, decode, encode
@@ -119,7 +120,7 @@ class _Writer:
         self._source = source
         self._journal = journal
         self._progress = progress
-        self._names_key = layout.derive_names_key(source.genesis)
+        self._names_key = backup_parts.derive_names_key(source.genesis)
         self._reusable: dict[bytes, BackupPart] = {}
         self._parts: dict[bytes, BackupPart] = {}
         self._new: list[BackupPart] = []
@@ -131,12 +132,12 @@ class _Writer:
         self._find_reusable_parts()
         self._check_space()
         for content in self._source.entries():
-            self._put(PartKind.ENTRIES, layout.content_hash(content), content)
+            self._put(PartKind.ENTRIES, backup_parts.content_hash(content), content)
         for content in self._source.values():
-            self._put(PartKind.VALUES, layout.content_hash(content), content)
+            self._put(PartKind.VALUES, backup_parts.content_hash(content), content)
         for batch in _batches(self._source.manifests()):
             content = layout.encode_manifests(batch)
-            self._put(PartKind.MANIFESTS, layout.content_hash(content), content)
+            self._put(PartKind.MANIFESTS, backup_parts.content_hash(content), content)
         for raw in self._source.manifests():
             self._put_blob(Manifest.decode(raw))
         for part in self._new:
@@ -180,8 +181,8 @@ class _Writer:
             manifest = Manifest.decode(raw)
             new += len(raw)
             for position, name in enumerate(manifest.hashes):
-                size = manifest.chunk_size_at(position) + layout.PART_OVERHEAD
-                known = self._reusable.get(layout.part_name(self._names_key, PartKind.CHUNK, name))
+                size = manifest.chunk_size_at(position) + backup_parts.PART_OVERHEAD
+                known = self._reusable.get(backup_parts.part_name(self._names_key, PartKind.CHUNK, name))
                 stored += size
                 new += size if known is None else 0
         entries = self._source.entries_bytes()
@@ -197,7 +198,7 @@ class _Writer:
     def _put_blob(self, manifest: Manifest) -> None:
         is_complete = True
         for name in manifest.hashes:
-            part_name = layout.part_name(self._names_key, PartKind.CHUNK, name)
+            part_name = backup_parts.part_name(self._names_key, PartKind.CHUNK, name)
             if part_name in self._parts or self._reuse(part_name):
                 continue
             chunk = self._source.chunk(name)
@@ -208,7 +209,7 @@ class _Writer:
         self._incomplete_blobs += not is_complete
 
     def _put(self, kind: PartKind, hash_of_content: bytes, content: bytes) -> None:
-        name = layout.part_name(self._names_key, kind, hash_of_content)
+        name = backup_parts.part_name(self._names_key, kind, hash_of_content)
         if name not in self._parts and not self._reuse(name):
             self._write_part(kind, name, content)
 
@@ -223,8 +224,8 @@ class _Writer:
 
     def _write_part(self, kind: PartKind, name: bytes, content: bytes) -> None:
         header = self._source.header
-        ciphertext = layout.encrypt_part(header.recovery_public, header.cluster_id, kind, name, content)
-        part = BackupPart(kind, name, layout.part_hash(ciphertext), len(ciphertext))
+        ciphertext = backup_parts.encrypt_part(header.recovery_public, header.cluster_id, kind, name, content)
+        part = BackupPart(kind, name, backup_parts.part_hash(ciphertext), len(ciphertext))
         self._destination.write_part(ciphertext)
         with self._journal.open("ab") as journal:
             journal.write(encode(part).hex().encode("ascii") + b"\n")

@@ -20,9 +20,10 @@ from msgspec import Meta
 
 from lms_desktop.backup.destination import drop_page_cache, sync_directories, write_part_file
 from lms_desktop.backup.errors import UnsupportedBackupFormatError
-from lms_desktop.backup.format import MAX_CONTENT_BYTES, part_hash
+from lms_desktop.backup.format import MAX_CONTENT_BYTES
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
+from lms_desktop.trust.backup_parts import part_hash
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import Record, WireError, decode, encode
 

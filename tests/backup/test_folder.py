@@ -27,6 +27,7 @@ from lms_desktop.backup.errors import (
 )
 from lms_desktop.backup.format import PartKind
 from lms_desktop.backup.writer import WrittenBackup, write_backup
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import chunk_hash
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
 
@@ -219,8 +220,8 @@ def test_substituted_part_is_detected_with_the_recovery_key(tmp_path: Path, kind
     path = back_up(tmp_path, school).path
     backup = folders.read_index(path)
     victim = next(part for part in backup.parts if part.kind is kind)
-    encrypted = layout.encrypt_part(RECOVERY.public, CLUSTER, kind, victim.name, b"\x90")
-    other = replace(victim, hash=layout.part_hash(encrypted), size=len(encrypted))
+    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, kind, victim.name, b"\x90")
+    other = replace(victim, hash=backup_parts.part_hash(encrypted), size=len(encrypted))
     forged_path = folders.part_path(path.parent, other.hash)
     forged_path.parent.mkdir(exist_ok=True)
     forged_path.write_bytes(encrypted)

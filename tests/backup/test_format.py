@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError, CorruptBackupError, UnsupportedBackupFormatError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupIndex, BackupPart, PartKind
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.wire import encode
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
@@ -96,8 +97,8 @@ def test_arbitrary_bytes_are_rejected(raw: bytes) -> None:
 
 def test_part_decrypts_only_with_its_key_and_context() -> None:
     name = bytes(32)
-    encrypted = layout.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
-    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(encrypted), len(encrypted))
+    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    part = BackupPart(PartKind.CHUNK, name, backup_parts.part_hash(encrypted), len(encrypted))
     assert layout.decrypt_part(RECOVERY, CLUSTER, part, encrypted) == b"content"
     others = [
         (EncryptionKey.generate(), CLUSTER, part),
@@ -112,12 +113,12 @@ def test_part_decrypts_only_with_its_key_and_context() -> None:
 
 def test_corruption_of_any_part_byte_is_detected() -> None:
     name = bytes(32)
-    encrypted = layout.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
-    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(encrypted), len(encrypted))
+    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    part = BackupPart(PartKind.CHUNK, name, backup_parts.part_hash(encrypted), len(encrypted))
     for offset in range(len(encrypted)):
         altered = bytearray(encrypted)
         altered[offset] ^= 1
-        assert layout.part_hash(bytes(altered)) != part.hash
+        assert backup_parts.part_hash(bytes(altered)) != part.hash
         with pytest.raises(CorruptBackupError):
             layout.decrypt_part(RECOVERY, CLUSTER, part, bytes(altered))
 

@@ -40,6 +40,7 @@ from lms_desktop.school.machines.lifecycle import KitRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.school.people.people import PersonKeysRow, Role
 from lms_desktop.system.drives import list_removable_drives
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
@@ -209,7 +210,7 @@ class _RestoreJob:
 
     async def _restore_blobs(self) -> None:
         """Send the manifests, then only the chunks that the node lacks after any earlier attempt."""
-        names = layout.derive_names_key(self._genesis)
+        names = backup_parts.derive_names_key(self._genesis)
         missing: set[bytes] = set()
         for part in self._parts(PartKind.MANIFESTS):
             content = await self._decrypt(part)
@@ -218,7 +219,7 @@ class _RestoreJob:
                 manifests = layout.decode_manifests(content)
             for raw in manifests:
                 for chunk in await self._link.call(RestoreManifest(raw)):
-                    missing.add(layout.part_name(names, PartKind.CHUNK, chunk))
+                    missing.add(backup_parts.part_name(names, PartKind.CHUNK, chunk))
             self._report_progress(part)
         for part in self._parts(PartKind.CHUNK):
             if part.name in missing:
@@ -232,7 +233,7 @@ class _RestoreJob:
         for part in self._parts(PartKind.VALUES):
             content = await self._decrypt(part)
             with _convert_backup_errors():
-                layout.verify_part_name(layout.derive_names_key(self._genesis), part, content)
+                layout.verify_part_name(backup_parts.derive_names_key(self._genesis), part, content)
             await self._link.call(RestoreValues(content), timeout_s=STEP_TIMEOUT_S)
             self._report_progress(part)
 

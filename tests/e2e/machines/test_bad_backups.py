@@ -21,6 +21,7 @@ from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.protocol.local import JoinSchool, RestoreEntries, StartRestore
+from lms_desktop.trust import backup_parts
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
@@ -115,8 +116,10 @@ def rewrite(
     header = backup.header
     (part,) = [part for part in backup.parts if part.kind is PartKind.ENTRIES]
     content = change(backup, folders.read_decrypted_part(path.parent, header, part, key.encryption))
-    encrypted = layout.encrypt_part(header.recovery_public, header.cluster_id, part.kind, part.name, content)
-    other = BackupPart(part.kind, part.name, layout.part_hash(encrypted), len(encrypted))
+    encrypted = backup_parts.encrypt_part(
+        header.recovery_public, header.cluster_id, part.kind, part.name, content
+    )
+    other = BackupPart(part.kind, part.name, backup_parts.part_hash(encrypted), len(encrypted))
     target = folders.part_path(path.parent, other.hash)
     target.parent.mkdir(exist_ok=True)
     target.write_bytes(encrypted)
