@@ -52,8 +52,7 @@ class AnswerField(Record):
         variables: The variables that an algebraic expression may use.
         form: How an expression must be written.
         is_percentage: "50%" is read as 50.
-        units: The accepted spellings of the unit, so that a student who types another can be warned. Empty in
-            a quiz that was published under rules version 1.
+        units: The accepted spellings of the unit, so that a student who types another can be warned.
         percent_is_hundredths: "50%" is read as 0.5.
         significant_figures: How many are asked for, or 0.
         simplified: An expression must be simplified.

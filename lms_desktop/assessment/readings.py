@@ -123,18 +123,13 @@ def _describe_number(text: str, field: AnswerField, locale: Locale) -> Reading:
         warning = _("In this form, it cannot be marked automatically.")
         return Reading(f"{rule} {warning}", True)
     quantity = accepted_quantity(typed, field)
-    if quantity is None and field.has_unit and not field.units:
-        quantity = typed
-        template = _(
-            "Read as {number}, unit {unit}. A unit that is not accepted cannot be marked automatically."
-        )
-    elif quantity is None and field.has_unit:
+    if quantity is None and field.has_unit:
         warning = _("“{text}” is not an accepted unit, so this answer cannot be marked automatically.")
         return Reading(warning.format(text=typed.unit), True)
-    elif quantity is None:
+    if quantity is None:
         warning = _("Enter only a number. With “{text}”, this answer cannot be marked automatically.")
         return Reading(warning.format(text=typed.unit), True)
-    elif quantity.unit:
+    if quantity.unit:
         template = _("Read as {number}, unit {unit}")
     else:
         template = _("Read as {number}, with no unit") if field.has_unit else _("Read as {number}")

@@ -32,7 +32,6 @@ from lms_desktop.client.import_export.importer import (
     CourseImport,
     ImportExportReport,
     ImportOptions,
-    require_lesson_support,
 )
 from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.people.people import list_accounts
@@ -279,8 +278,6 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     async def choose(choices: ImportChoices) -> Sequence[int]:
         nonlocal kind
         kind = choices.kind
-        if kind is ChoiceKind.LESSONS:
-            await require_lesson_support(session)
         return await choose_matching(choices, options.chapters)
 
     with tempfile.TemporaryDirectory(prefix="lms-course-") as scratch:

@@ -34,7 +34,6 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import (
     publish_quiz_draft,
 )
 from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
-from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentArchive
@@ -186,14 +185,10 @@ async def post_items(
             publish_at = shifted if shifted > now else None
         if item.record or publish_at:
             require_due_after(due, publish_at or now)
-        as_draft = bool(publish_at) and item.kind is ItemKind.QUIZ and not supports_quiz_drafts(session)
-        target = PostTarget(course, publish_at=publish_at, as_draft=as_draft, days=days)
+        target = PostTarget(course, publish_at=publish_at, days=days)
         note = await post_to_course(
             session, course=plan.course.course, item=item.plan_id, target=target, together_with=plan_ids
         )
-        if as_draft:
-            reason = _("Quizzes can be scheduled once all computers are updated. Publish it there yourself.")
-            notes.append((item.title, reason))
         if note:
             notes.append((item.title, note))
 
@@ -233,7 +228,6 @@ async def unpublish_item(session: Session, plan: Plan, item: PlanItem) -> None:
     Raises:
         InvalidInputError: It already counts in grades, or is a quiz that a student has started.
         CommandRejectedError: Students have used it.
-        FeatureUnavailableError: It is a quiz, and the school's rules cannot unpublish quizzes yet.
     """
     course = plan.course.course
     content: drafts.Content

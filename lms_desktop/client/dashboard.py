@@ -185,7 +185,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         unread_materials=materials,
         announcements=announcements,
         colours=_colours(courses),
-        attendance_courses=(classes),
+        attendance_courses=classes,
         has_students=any(row.teaches and row.students and not row.archived for row in courses),
         has_courses=any(row.teaches and not (row.archived or row.is_class_page) for row in courses),
     )

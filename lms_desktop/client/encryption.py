@@ -101,8 +101,6 @@ REFUSAL_BYTES = 1_580
 
 Together with one `QUESTION_PADDING_STEP`, this fills a padded size of 4 KiB.
 """
-ANSWER_PADDING_STEP = 8_250
-"""Under rules version 1, the size of a tutor answer is rounded up to a multiple of this many bytes."""
 RECORD_OVERHEAD = 9
 """Bytes of msgpack framing around the question and answer."""
 
@@ -148,9 +146,6 @@ class FeedbackFiles(Record):
     def names(self) -> tuple[str, ...]:
         """The file names."""
         return tuple(file.name for file in self.files)
-
-
-_SCRIPT_FIELD_BYTES = 9
 
 
 class GradeContent(ItemPlaintext):
@@ -204,14 +199,6 @@ class GradeContent(ItemPlaintext):
             return super().padding_size
         return replace(self, rubric=None).padding_size + self.rubric.padding_size
 
-    def padding_size_at(self, rules_version: int) -> int:
-        """Return the padded size in bytes under a rules version.
-
-        Version 1 leaves out the `script` field, to match release 0.1.0, which the school may still be
-        running.
-        """
-        return self.padding_size
-
 
 class OverrideContent(ItemPlaintext):
     """The plaintext of one student's extension or exemption for an assignment.
@@ -261,13 +248,6 @@ class ExchangeContent(ItemPlaintext):
         """The padded size in bytes."""
         refusal = _round_up(len(self.ask), QUESTION_PADDING_STEP) + REFUSAL_BYTES + RECORD_OVERHEAD
         return max(refusal, super().padding_size)
-
-    def padding_size_at(self, rules_version: int) -> int:
-        """Return the padded size in bytes under a rules version.
-
-        Version 1 keeps the padding of release 0.1.0, which the school may still be running.
-        """
-        return self.padding_size
 
 
 def _round_up(size: int, step: int) -> int:
@@ -347,9 +327,8 @@ def encrypt_item(
     if required_version(content) > staff.rules_version:
         raise FeatureUnavailableError
     key = item_key if item_key is not None else generate_item_key()
-    padding_size = content.padding_size_at(staff.rules_version)
     return EncryptedItem(
-        ciphertext=item_encryption.encrypt_item(key, encode(content), context, padding_size),
+        ciphertext=item_encryption.encrypt_item(key, encode(content), context, content.padding_size),
         commitment=key_commitment(key, context),
         staff=staff.wrap(key, context),
         student=None if student is None else student.wrap(key, context),

@@ -261,9 +261,7 @@ class _AutosaveFiles:
         try:
             if (autosave := self._read_supported(path)) is not None:
                 with contextlib.suppress(WireError):
-                    content = decode(record_type, bytes(autosave.content), limit=MAX_AUTOSAVE_BYTES)
-                    _mark_if_spare(path, content)  # Version 0.1.0 did not.
-                    return content
+                    return decode(record_type, bytes(autosave.content), limit=MAX_AUTOSAVE_BYTES)
                 self._set_aside(path)
         except OSError as error:
             raise self._read_error(error) from error

@@ -47,7 +47,6 @@ async def prepare_change(session: Session, *, current: str) -> PreparedChange:
 
     Raises:
         SignInError: The passphrase is wrong. A PIN is not accepted.
-        FeatureUnavailableError: Some of the school's computers need an update.
         InvalidInputError: The passphrase has been changed too often since the last reset, or the user has
             lost changes, which only the key that signed them can restore.
     """

@@ -11,7 +11,6 @@ A public record of a draft assignment is under embargo: students cannot read it 
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby
 from typing import Generic, TypeVar
@@ -239,11 +238,10 @@ async def prepare_save(  # noqa: PLR0913
 async def _autosave_secret(session: Session, course: int, stable_id: int) -> bytes | None:
     """Return the secret that hides a draft assignment's public records until it is published.
 
-    The result is None if the assignment is not a draft, or the school is still on rules version 1.
+    The result is None if the assignment is not a draft.
     """
     if not stable_id:
         return None
-    await session.refresh_settings()
     queued = {derive_record_id(*item.key) for item in await session.pending() if item.kind == DraftSave.KIND}
     rows = [row for row in await session.query(list_drafts, course) if row.stable_id == stable_id]
     if not rows:
@@ -399,8 +397,6 @@ async def release_records(
 ) -> list[WriteResult]:
     """Let students read versions of one course's records.
 
-    Before rules version 3, students who have never signed in are skipped.
-
     Args:
         students: Who gets every row. By default, each row goes to the student whom it is about.
         requires: See `RecordShare`.
@@ -448,14 +444,13 @@ async def list_due_with_grades(
 async def wrap_for_students(
     session: Session, shares: Sequence[tuple[RecordRow, int]]
 ) -> tuple[SharedKey, ...]:
-    """Wrap the key of each (version, student) pair, skipping students who have no `release_recipient`."""
+    """Wrap the key of each (version, student) pair."""
     keys = []
     for row, student in shares:
         item_key = await session.decryptor.item_key_as_staff(row, row.type)
-        with suppress(CannotDecryptError):
-            reader = await release_recipient(session, student)
-            wrapped_key = reader.wrap(item_key, encryption_context(row, row.type))
-            keys.append(SharedKey(row.item, student, wrapped_key))
+        reader = await release_recipient(session, student)
+        wrapped_key = reader.wrap(item_key, encryption_context(row, row.type))
+        keys.append(SharedKey(row.item, student, wrapped_key))
     return tuple(keys)
 
 

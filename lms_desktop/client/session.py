@@ -400,10 +400,7 @@ class Session:
     # Reads
 
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
-        """Run a query registered in `school.queries` against the local ledger.
-
-        Pass a `CourseScope` as the keyword ``scope``, which is dropped while the node may be too old for it.
-        """
+        """Run a query registered in `school.queries` against the local ledger."""
         if self._is_access_check_due:
             await self.check_access()
         rows = await self.link.query(query, *args, **kwargs)
@@ -413,11 +410,6 @@ class Session:
     def course_locale(self, course: int | None) -> Locale:
         """Return a course's locale as last queried, or else the school's. For layout, never for scoring."""
         return self.course_locales.get(course or 0, self.school_locale)
-
-    @property
-    def supports_locales(self) -> bool:
-        """Whether the school's rules let it and its courses have a language and region."""
-        return True
 
     def _set_school_locale(self, locale: Locale) -> None:
         self.school_locale: Locale = locale

@@ -118,7 +118,7 @@ class ScheduledPublisher:
         draft = decode(DraftContent, decrypt_item(key, row.ciphertext, context))
         if row.manifest is not None:
             await self._decrypt_files(row.manifest, draft, row.course)
-        reference = draft_reference(row.draft, draft, rules.active_rules_version(self._ledger.db))
+        reference = draft_reference(row.draft, draft)
         fields: list[object] = [row.course, Raw(draft.content), reference]
         if draft.quiz is not None:
             fields.append(draft.quiz)

@@ -58,10 +58,6 @@ class ItemPlaintext(Record):
         numbers = (value for value in astuple(self) if value is None or isinstance(value, int))
         return full_size(self) + sum(_MAX_INT_BYTES - len(encode(value)) for value in numbers)
 
-    def padding_size_at(self, rules_version: int) -> int:
-        """Return the `padding_size` to use under a rules version, so that all apps in a school pad alike."""
-        return self.padding_size
-
 
 WrappedKeyBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_KEY_BYTES)]
 

@@ -168,7 +168,7 @@ class RecordContent(ItemPlaintext):
     MERGED: ClassVar[bool] = False
     """Whether readers merge all of a record's versions, so that apps must not drop one for a newer one."""
     OUTLIVES_COURSE: ClassVar[bool] = False
-    """Whether, from rules version 3, staff can still save and delete the record once courses are archived."""
+    """Whether staff can still save and delete the record once courses are archived."""
     OUTLIVES_AUTHOR: ClassVar[bool] = False
     """Whether the record is kept when its author's data is erased, because other people depend on it.
 
@@ -898,7 +898,7 @@ def list_unreleased_attachments(db: Database, course: int, assignment: int) -> l
 def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
     """Return the public records that are still unreadable although their assignment has been published.
 
-    That happens if a computer that has not seen the school adopt rules version 2 edits or publishes a draft.
+    That happens if the draft is published without the secret that hides them, which nodes cannot check.
     """
     sql = f"""{RECORDS_SQL} WHERE d.item IN (
             SELECT item FROM school_item_recipients WHERE recipient = {EMBARGOED} AND wrapped_key <> x'00')

@@ -224,5 +224,3 @@ class CourseScope(Record):
 
 ALL_COURSES: Final = CourseScope()
 CURRENT_COURSES: Final = CourseScope(is_current=True)
-AddedScope = CourseScope
-"""The last argument of a query that was released without a scope. Its default must be `ALL_COURSES`."""

@@ -8,8 +8,7 @@ A page stores a role as an HTML block around ordinary Markdown:
 
     </div>
 
-Release 0.2.0 ignores the attributes, shows the content and edits such a page as Markdown, so it loses
-nothing. Roles can be nested, as a solution is in a worked example. A role never hides anything: whoever can
+Roles can be nested, as a solution is in a worked example. A role never hides anything: whoever can
 read a page can read its solutions.
 """
 

@@ -12,7 +12,7 @@ from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 
 
 def end_lesson_button(page: Page, object_name: str, course_id: Callable[[], int]) -> QPushButton:
-    """Create a button that signs a course's students out. It is hidden until the school supports that."""
+    """Create a button that signs a course's students out."""
 
     async def end() -> None:
         result = await end_lesson(page.session, course=course_id())
@@ -29,9 +29,8 @@ def end_lesson_button(page: Page, object_name: str, course_id: Callable[[], int]
         "saved. Nothing is submitted for them. Anyone who is taking an exam or a timed quiz stays signed in."
     )
     prompt = ConfirmPrompt(_("End the lesson?"), text, _("End lesson"))
-    control = button(
+    return button(
         _("End lesson ..."),
         object_name,
         on_click=lambda: confirm(page, "end_lesson", prompt, page.messages, end),
     )
-    return control

@@ -7,7 +7,6 @@ from lms_desktop.assessment.algebra.comparison import Domain
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import InvalidItemError
-from lms_desktop.wire import required_version
 from tests.support.quiz_items import answers
 
 
@@ -102,8 +101,3 @@ def test_simplified_form_leaves_nothing_undone_that_the_key_does_not(
 def test_longer_form_counts_if_the_author_lists_it() -> None:
     body = Algebraic(answers(**{"(x+1)²": 100, "x²+2x+1": 100}), simplified=True)
     check(body, right="1+2x+x²", wrong="x²+x+x+1")
-
-
-def test_only_the_new_settings_need_an_updated_school() -> None:
-    bodies = (question("x"), question("x", x="positive"), replace(question("x"), simplified=True))
-    assert [required_version(body) for body in bodies] == [1, 2, 2]

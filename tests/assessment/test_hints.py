@@ -16,9 +16,8 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.quizzes.review import encode_review
 from lms_desktop.demo.content.guided_practice import PROBLEMS
-from lms_desktop.import_export.questions.conversion import fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
-from lms_desktop.wire import encode, required_version
+from lms_desktop.wire import encode
 from tests.support.question_formats import only, read, write_moodle_xml
 from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
@@ -143,12 +142,3 @@ def test_a_moodle_backup_keeps_hints_with_their_images() -> None:
     (result,) = read_backup_questions(xml.encode(), lambda *address: files.get(address)).questions
     assert result.item is not None
     assert result.item.hints == (PracticeHint(f"![Sky]({HINT_IMAGE.name})"),)
-
-
-def test_an_old_school_gets_the_question_with_its_licence_and_is_told_of_the_rest() -> None:
-    item, notes = fit_to_school(GUIDED, 1)
-    assert item is not None
-    assert required_version(item) == 1
-    assert item.text.endswith(GUIDED.attribution)
-    assert item.images == ()
-    assert "Hints and skills were left out." in notes

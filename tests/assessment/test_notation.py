@@ -13,7 +13,6 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, Ite
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.locales import NO_LOCALE
-from lms_desktop.wire import required_version
 
 REVIEW = None
 
@@ -48,11 +47,10 @@ def test_a_number_in_another_form_gets_a_warning_and_needs_review(
             assert read_input(typed, body.fields()[0], NO_LOCALE).is_unreadable != is_accepted
 
 
-def test_only_new_questions_ask_to_simplify_and_only_if_the_school_can_store_that() -> None:
+def test_only_new_questions_ask_to_simplify() -> None:
     for kind in (Numeric, Algebraic):
-        assert "Simplify" in written_rules(kind.new(lambda _body: True).fields()[0])
+        assert "Simplify" in written_rules(kind.new().fields()[0])
         assert "Simplify" not in written_rules(kind().fields()[0])
-    assert Numeric.new(lambda body: required_version(body) <= 2) == Numeric()
 
 
 def test_the_key_must_have_the_required_form() -> None:
@@ -176,4 +174,3 @@ def test_the_author_is_told_that_a_key_has_two_readings() -> None:
     with pytest.raises(InvalidItemError, match="two ways"):
         body.validate("")
     replace(body, variables="e, x").validate("")
-    body.with_explicit_keys().validate("")

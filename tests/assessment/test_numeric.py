@@ -18,7 +18,6 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE
-from lms_desktop.wire import at_version, decode, encode, required_version
 from tests.support.numeric_questions import HALF, METRES, check, number
 
 
@@ -134,14 +133,6 @@ def test_students_are_told_how_many_figures_to_give() -> None:
     assert all("3 significant figures" in read_input(text, field, NO_LOCALE).text for text in ("", "1.0"))
 
 
-def test_a_quiz_published_without_spellings_cautions_about_every_unit() -> None:
-    (field,) = at_version(number("4", units=METRES).fields(), 1)
-    assert required_version(field) == 1
-    reading = read_input("4 m", field, NO_LOCALE)
-    assert "cannot be marked automatically" in reading.text
-    assert not reading.is_unreadable
-
-
 @given(st.lists(st.sampled_from([*"mxe0159.,+-*/^()²½%$=' ", "999", "cm"])).map("".join), st.booleans())
 def test_any_text_needs_review_exactly_if_the_student_was_warned(text: str, comma: bool) -> None:
     for body in (number("9"), number("9", "1%", units=METRES, is_percentage=True, significant_figures=2)):
@@ -186,15 +177,6 @@ def test_unambiguous_thousands_separators_work_in_every_language(key: str, text:
 def test_unusable_settings_are_refused(body: Numeric, message: str) -> None:
     with pytest.raises(InvalidItemError, match=message):
         body.validate("")
-
-
-@pytest.mark.parametrize(
-    "body", [number("1", "1%"), number("1", percent_is_hundredths=True), number("1", significant_figures=2)]
-)
-def test_new_settings_need_an_updated_school(body: Numeric) -> None:
-    assert decode(Numeric, encode(body)) == body
-    assert required_version(QuizItem("?", FillInBlanks((Blank(body),)))) == 2
-    assert required_version(body.with_ranges_only()) == 1
 
 
 def test_a_correction_can_accept_a_unit_or_percent_sign_but_not_ask_for_figures() -> None:

@@ -8,8 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.encryption import GradeContent, OverrideContent
 from lms_desktop.school.courses.overrides import Override, OverrideRow, list_overrides
 from lms_desktop.school.people.people import Role
-from lms_desktop.school.rules import active_rules_version
-from lms_desktop.wire import decode, encode, required_version
+from lms_desktop.wire import decode, encode
 from tests.school.world import PERMIT_SECRET, ZONE, World, make_override
 
 
@@ -47,9 +46,6 @@ class FakeSession:
 
     def feature_state(self, cls: type[Any]) -> Any:
         return cls()
-
-    def supports(self, value: object) -> bool:
-        return required_version(value) <= active_rules_version(self._world.db)
 
     async def _decrypt(self, rows: list[Any], _kind: type) -> list[GradeContent]:
         self.decrypted_count += len(rows)

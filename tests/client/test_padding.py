@@ -1,7 +1,6 @@
 """The length of a ciphertext reveals a size bucket and nothing about the numbers in the record."""
 
 import asyncio
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -31,10 +30,9 @@ STAFF = Recipient(1, EncryptionKey(bytes(32)).public)
 POINTS = (None, 0, 100, 200, 300, 70_000, limits.MAX_POINTS)
 
 
-def length(content: ItemPlaintext, rules_version: int = 1) -> int:
-    staff = replace(STAFF, rules_version=rules_version)
+def length(content: ItemPlaintext) -> int:
     context = EncryptionContext(content.TYPE, 1, 1, 1, bytes(16), 0)
-    return len(encrypt_item(content, context, staff=staff, student=None).ciphertext)
+    return len(encrypt_item(content, context, staff=STAFF, student=None).ciphertext)
 
 
 def test_points_never_change_the_length_of_a_grade_even_at_a_bucket_boundary() -> None:
@@ -61,8 +59,7 @@ def exchange(
     return ExchangeContent(question.raw, answer.sign(cluster, key).raw, "", "")
 
 
-@pytest.mark.parametrize("rules_version", [1, 2])
-def test_a_call_for_help_has_the_size_of_any_refusal(rules_version: int) -> None:
+def test_a_call_for_help_has_the_size_of_any_refusal() -> None:
     pages = (QuotedPassage(limits.MAX_NUMBER, 100_000, "", 500),) * MAX_SOURCES
     refusals = [
         exchange(text, AnswerStatus.DECLINED, reason, sources)
@@ -70,12 +67,12 @@ def test_a_call_for_help_has_the_size_of_any_refusal(rules_version: int) -> None
         for reason in ("", "\N{GRINNING FACE}" * MAX_REASON_LENGTH)
         for sources in ((), pages)
     ]
-    assert len({length(refusal, rules_version) for refusal in refusals}) == 1
+    assert len({length(refusal) for refusal in refusals}) == 1
 
 
-def test_an_answer_with_three_quotations_takes_one_bucket_once_the_school_has_updated() -> None:
+def test_an_answer_with_three_quotations_takes_one_bucket() -> None:
     answer = exchange("Why?", AnswerStatus.ANSWERED, sources=(QuotedPassage(1, 1, "x" * 800, 500),) * 3)
-    assert [length(answer, rules_version) // 4096 for rules_version in (1, 2)] == [3, 1]
+    assert length(answer) // 4096 == 1
 
 
 def test_the_longest_text_fits_a_record() -> None:

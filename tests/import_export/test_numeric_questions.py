@@ -4,18 +4,15 @@ import re
 from typing import get_args
 
 import pytest
-from msgspec.structs import replace
 
-from lms_desktop.assessment.items import PracticeHint, QuizItem
+from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import NumberForm, Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
-from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.reader import read_questions
-from lms_desktop.wire import required_version
 from tests.support.numeric_questions import HALF, METRES, check, number
 from tests.support.question_formats import only, percent, read, write_moodle_xml
 
@@ -195,19 +192,6 @@ def test_moodle_gets_the_same_range_and_the_export_says_what_it_loses() -> None:
     assert [percent(in_moodle, text) for text in ("0.04545 m", "0.04546 m")] == [100, 0]
 
 
-def test_a_school_that_is_not_updated_gets_ranges_and_is_told() -> None:
-    blanks = FillInBlanks((Blank(EVERY_SETTING), Blank(number("9.8149", significant_figures=3))))
-    item = QuizItem("[[blank 1]] [[blank 2]]", blanks)
-    assert fit_to_school(item, 2) == (item, ())
-    fitted, notes = fit_to_school(item, 1)
-    assert fitted
-    assert required_version(fitted) == 1
-    assert len(notes) == 4
-    assert percent(fitted, ["0.04545 m", "9.81"]) == 100
-    assert percent(fitted, ["0.04546 m", "9.8"]) == 0
-    assert content_key(replace(fitted, name="Imported before the update")) == content_key(item)
-
-
 def test_an_imported_number_is_a_fraction_only_if_its_key_is() -> None:
     division, half = read_questions("What is 56 ÷ 7? {#8}\n\nHalve 3. {#3/2}".encode())
     assert division.item is not None
@@ -225,14 +209,3 @@ def test_the_form_survives_an_export(form: NumberForm) -> None:
     assert result.item is not None
     assert isinstance(result.item.body, Numeric)
     assert result.item.body.form == form
-
-
-def test_rules_version_2_loses_only_the_form_and_recognises_the_question_later() -> None:
-    def question(form: NumberForm) -> QuizItem:
-        body = Numeric((NumericAnswer("8"),), significant_figures=1, form=form)
-        return QuizItem("How many?", body, hints=(PracticeHint("Count.", body=body),), skills=("Counting",))
-
-    stored, notes = fit_to_school(question("decimal"), 2)
-    assert stored == question("any")
-    assert "Any form" in notes[0]
-    assert content_key(stored) == content_key(question("decimal"))

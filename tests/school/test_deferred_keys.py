@@ -35,12 +35,6 @@ def test_a_deferred_key_never_replaces_a_real_one(classroom: Classroom) -> None:
     assert list_stale_items(classroom.world.db, classroom.course, classroom.ann) == []
 
 
-def test_rules_version_2_rejects_a_deferred_key(classroom: Classroom) -> None:
-    classroom.world.db.execute("UPDATE school_settings SET rules_version = 2")
-    command = share(classroom, save_override(classroom), DEFERRED_KEY)
-    assert classroom.world.reject(classroom.instructor, command) is Outcome.WRONG_KEY
-
-
 def test_only_releases_can_defer_a_key(classroom: Classroom) -> None:
     post = Debate(classroom).make_post()
     post = replace(post, content=replace(post.content, student=DEFERRED_KEY))

@@ -9,11 +9,9 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, Holiday, LatePo
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.settings import check_scheme, format_holidays, parse_holidays
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, NO_DUE_DATE, from_local
-from lms_desktop.school.gradebook.gradebook import get_late_default
 from lms_desktop.school.lateness import GrantedTime, count_late_days
 from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_TIME_CHANGES, ExtraTime
-from lms_desktop.wire import encode, required_version
-from tests.school.world import Classroom
+from lms_desktop.wire import encode
 
 OSLO = LatePolicy(1000, zone="Europe/Oslo")
 WEEKENDS = replace(OSLO, skipped_weekdays=(5, 6))
@@ -107,11 +105,6 @@ def test_size_of_extra_time_reveals_neither_percentage_nor_changes() -> None:
     assert len(encode(record)) <= record.padding_size == ExtraTime(0).padding_size
 
 
-def test_only_the_new_settings_need_the_new_rules() -> None:
-    assert required_version(LatePolicy(1000, 5000)) == 1
-    assert required_version(OSLO) == required_version(LatePolicy(excuses_granted_time=True)) == 2
-
-
 def test_holidays_survive_formatting() -> None:
     holidays = parse_holidays(" 2027-12-20 - 2028-01-02\n\n2027-05-01\n2027-05-01/2027-05-01")
     assert format_holidays(holidays) == "2027-05-01\n2027-12-20 – 2028-01-02"
@@ -148,12 +141,3 @@ def test_long_summer_break_is_accepted() -> None:
     late = replace(WEEKENDS, holidays=parse_holidays("2027-05-15 2027-09-15"))
     check_scheme(GradingScheme(late=late))
     assert count_late_days(late, at("05-14 23:59"), at("09-16 08:00")) == 1
-
-
-def test_only_courses_created_under_the_new_rules_get_the_new_defaults(classroom: Classroom) -> None:
-    world = classroom.world
-    world.db.execute("UPDATE school_settings SET rules_version = 1")
-    old = world.add_course(classroom.instructor)
-    world.db.execute("UPDATE school_settings SET rules_version = 2")
-    new = world.add_course(classroom.instructor)
-    assert [len(get_late_default(world.db, course)) for course in (old, new)] == [0, 1]

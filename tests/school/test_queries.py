@@ -20,7 +20,7 @@ from lms_desktop.school.people import people
 from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES, IdFilter
 from lms_desktop.school.submissions import submission_status, submissions
-from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, AddedScope, CourseScope
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, CourseScope
 from lms_desktop.wire import WireError, decode, encode
 from tests.school.populated_school import CONVERSATION, PopulatedSchool
 from tests.school.world import (
@@ -255,8 +255,7 @@ def test_audit_log_shows_names_verbatim(world: World) -> None:
 
 _EXAMPLES = {
     IdFilter: None,
-    AddedScope: CURRENT_COURSES,
-    CourseScope: ALL_COURSES,
+    CourseScope: CURRENT_COURSES,
     int: 1,
     int | None: 1,
     bool: False,

@@ -103,7 +103,6 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (rewrap.list_pending_rewraps, (1,)),
     (announcements.list_announcements, (1, 1)),
     (announcements.list_announcements_for_person, (1,)),
-    (announcements.get_announcement, (1, 1)),
     (submissions.encrypted_blob_manifests, (1,)),
     (quizzes.list_attempts, (1,)),
     (quizzes.list_attempt_secrets, (1,)),

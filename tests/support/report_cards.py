@@ -44,5 +44,5 @@ async def release_all(
     await sheet.comments.save()
     signed = await signing.sign_cards(tutor, sheet, sheet.lines)
     assert signed.skipped == []
-    await signing.release_cards(tutor, sheet, signed)
+    await signing.release_cards(tutor, signed)
     return [record.content for _line, record in signed.cards]

@@ -13,7 +13,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.protocol.local import CatchUp, ItemState, NodeStatus
-from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish, get_announcement
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
+from lms_desktop.school.revisions import list_revisions
 from tests.e2e.lab import DAY_MS, HOUR_MS, WAIT_S, Classroom, new_assignment, sign_in, submit_file
 from tests.support.gradebook import paste, release, set_scheme
 from tests.support.polling import eventually
@@ -129,12 +130,8 @@ class Writes:
 
     async def count_lost(self, node: DemoNode) -> int:
         """Return how many acknowledged writes are missing from a node's tables."""
-        author = self._room.admin.person.number
         return sum(
-            [
-                not await node.link.query(get_announcement, write.record_id, author)
-                for write in self.acknowledged
-            ]
+            [not await node.link.query(list_revisions, write.record_id) for write in self.acknowledged]
         )
 
 

@@ -12,8 +12,7 @@ class BubbleReading(Record):
     Attributes:
         marked: 0-based positions in printed order, ascending.
         needs_review: A person must decide. `marked` is then only a suggestion, and never counts.
-        is_blank: The only reason for the review is that every bubble is empty. Version 0.2.0 did not flag
-            such answers, and the readings that it stored still count as they are.
+        is_blank: The only reason for the review is that every bubble is empty.
     """
 
     marked: tuple[Count, ...]
@@ -56,12 +55,10 @@ class PageReading(Record):
     def clear_marks(self) -> list[tuple[int, ...] | None]:
         """For comparing two scans: the positions that each group clearly shows as marked, or None.
 
-        Empty bubbles count as clear, except in black and white. A reading that is stored under rules version
-        2 loses `is_blank`, so on a straightened page it is enough that no bubble appears marked.
+        Empty bubbles count as clear, except in black and white.
         """
 
         def is_clear(group: BubbleReading) -> bool:
-            is_empty = group.is_blank or (self.is_straightened and not group.marked)
-            return not group.needs_review or (is_empty and not self.is_bilevel)
+            return not group.needs_review or (group.is_blank and not self.is_bilevel)
 
         return [group.marked if is_clear(group) else None for group in self.bubbles]

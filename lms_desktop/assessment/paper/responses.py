@@ -44,7 +44,7 @@ class AnswerState(IntEnum):
     """What is known about one field of a question."""
 
     READ = 0
-    """The field's bubbles were read clearly. Only in a scan from version 0.2.0 can all be empty."""
+    """The field's bubbles were read clearly."""
     DECIDED = 1
     """A person said which bubbles are marked."""
     UNCLEAR = 2

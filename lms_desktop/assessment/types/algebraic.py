@@ -5,8 +5,6 @@ required form.
 """
 
 import re
-from collections.abc import Callable
-from contextlib import suppress
 from fractions import Fraction
 from typing import Annotated, Final, Self
 
@@ -63,9 +61,8 @@ class Algebraic(ItemBody, tag="algebraic"):
     simplified: bool = False
 
     @classmethod
-    def new(cls, supports: Callable[[object], bool]) -> Self:
-        body = cls(simplified=True)
-        return body if supports(body) else cls()
+    def new(cls) -> Self:
+        return cls(simplified=True)
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -137,18 +134,8 @@ class Algebraic(ItemBody, tag="algebraic"):
             return ""  # The first reading has that value too, so it lost credit for its form.
         return doubt
 
-    def with_explicit_keys(self) -> Self:
-        """Return a copy in which each ambiguous key is spelled out as it is scored."""
-        answers = list(self.answers)
-        for index, answer in enumerate(answers):
-            with suppress(UnreadableExpressionError):  # `validate` reports it.
-                key = parse_expression(answer.text, self.names)
-                if reread_numbers(answer.text, self.names):
-                    answers[index] = replace(answer, text=format_expression(key))
-        return replace(self, answers=tuple(answers))
-
     def _with_keys_reread(self) -> Self:
-        """Return a copy with the second reading of each ambiguous key. Earlier releases saved such keys."""
+        """Return a copy with the second reading of each ambiguous key."""
         answers = (
             replace(answer, text=reread_numbers(answer.text, self.names) or answer.text)
             for answer in self.answers

@@ -1,6 +1,6 @@
 """The interface of a question type."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from fractions import Fraction
 from functools import lru_cache
 from typing import Annotated, ClassVar, Final, NamedTuple, Self
@@ -73,14 +73,8 @@ class ItemBody(Record):
         return str(cls.__struct_config__.tag)
 
     @classmethod
-    def new(cls, supports: Callable[[object], bool]) -> Self:
-        """Return the empty body from which an author starts.
-
-        The fields' defaults are what older questions mean, so they need not be the best choice for a new one.
-
-        Args:
-            supports: Tells whether the school's rules version can store a value.
-        """
+    def new(cls) -> Self:
+        """Return the empty body from which an author starts. It can be stricter than the fields' defaults."""
         return cls()
 
     def fields(self) -> tuple[AnswerField, ...]:

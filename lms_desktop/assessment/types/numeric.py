@@ -3,7 +3,6 @@
 The response earns the credit of the first accepted answer whose range contains it.
 """
 
-from collections.abc import Callable
 from fractions import Fraction
 from functools import lru_cache
 from typing import Annotated, Final, Self
@@ -168,9 +167,8 @@ class Numeric(ItemBody, tag="numeric"):
     form: NumberForm = "any"
 
     @classmethod
-    def new(cls, supports: Callable[[object], bool]) -> Self:
-        body = cls(form="simplified")
-        return body if supports(body) else cls()
+    def new(cls) -> Self:
+        return cls(form="simplified")
 
     def fields(self) -> tuple[AnswerField, ...]:
         field = AnswerField(
@@ -269,7 +267,7 @@ class Numeric(ItemBody, tag="numeric"):
     def with_ranges_only(self) -> "Numeric":
         """Return an approximation of the question that uses only absolute tolerances.
 
-        Moodle and rules version 1 have no setting for relative tolerances, significant figures or the form.
+        Moodle has no setting for relative tolerances, significant figures or the form.
         """
         answers = tuple(answer.as_range(self.significant_figures) for answer in self.answers)
         return Numeric(answers, self.units, self.unit_penalty, self.is_percentage)

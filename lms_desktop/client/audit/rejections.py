@@ -115,7 +115,7 @@ def describe_key_warning(version: SubmissionRow) -> str:
 
 
 async def list_own_rejections(session: Session) -> list[RejectionRow]:
-    """Return the user's rejected commands, newest first. There are none before rules version 2."""
+    """Return the user's rejected commands, newest first."""
     return await session.query(rejections.list_own_rejections, session.person.number)
 
 
@@ -225,7 +225,7 @@ def _advise_staff(row: RejectionRow) -> str:
 async def report_unsent_work(session: Session, assignment: int, queued_ms: int) -> None:
     """Tell the student's other computers and their staff that work cannot leave this device.
 
-    It does nothing before rules version 2. `queued_ms` is in cluster time.
+    `queued_ms` is in cluster time.
     """
     await session.send(UnsentWorkReport(assignment, queued_ms), label=_("Report unsent work"), wait_s=0)
 

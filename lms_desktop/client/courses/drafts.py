@@ -189,7 +189,7 @@ async def publish(
         content = _with_files(content, await upload_unencrypted(session, files, on_progress))
     elif draft is not None and (draft.is_quiz or _has_files(content)):
         await decrypt_files(session, draft)
-    origin = None if draft is None else draft_reference(draft.number, draft.payload, session.rules_version)
+    origin = None if draft is None else draft_reference(draft.number, draft.payload)
     label = _("New: “{title}”").format(title=content.title)
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
     if draft is None and not isinstance(content, Announcement):

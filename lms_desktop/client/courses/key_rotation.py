@@ -149,7 +149,7 @@ async def load_newest_keys(session: Session, course: int) -> dict[int, NewestKey
 async def load_next_number(session: Session, previous: int) -> int:
     """Return the number of the course or group key that follows generation `previous`."""
     epochs = await session.query(list_epochs)
-    return next_generation_number(previous, epochs[-1], session.rules_version)
+    return next_generation_number(previous, epochs[-1])
 
 
 async def build_staff_change(

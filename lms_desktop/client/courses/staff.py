@@ -257,8 +257,7 @@ async def _rotate_group_key(
         (row,) = await session.query(get_person_keys, person)
         if row.active and person not in course.members:
             members.append(person)
-            # Earlier rules cannot keep a member without the key.
-            if row.encryption and (person in holders):
+            if row.encryption and person in holders:
                 assistants[person] = Recipient(row.key, row.encryption)
     generation = create_key_generation(
         session.cluster_id,

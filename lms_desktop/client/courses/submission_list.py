@@ -33,7 +33,7 @@ _CSV_STATES = {
     WorkState.SCANNED: "to_grade",
     WorkState.DRAFT: "draft_grade",
 }
-"""The values that schools' scripts know from earlier releases. Other states are exported by name."""
+"""How these states are written in a CSV file. Other states are exported by name."""
 
 
 @dataclass(frozen=True, slots=True)

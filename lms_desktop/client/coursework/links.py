@@ -15,7 +15,7 @@ from lms_desktop.text.markdown import ITEM_URL
 async def link_copies(session: Session, plan_id: int, source: int, target: int) -> None:
     """Record in the courses `source` and `target` that each has a copy of the same item.
 
-    Nothing is written if the link exists already, or if the school's rules version has no `CopyLinks`.
+    Nothing is written if the link exists already.
 
     Raises:
         ClientError: See `commit`.

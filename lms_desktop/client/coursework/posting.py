@@ -41,7 +41,6 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import (
     save_quiz_draft,
 )
 from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
-from lms_desktop.client.quizzes.publishing import require_quiz_drafts
 from lms_desktop.client.records import load_copyable_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -172,8 +171,6 @@ async def _publication_time(session: Session, source: _Stored, target: PostTarge
     publish_at = target.publish_at or (source.encrypted.row.scheduled_at if source.encrypted else None)
     if publish_at and source.work:
         require_due_after(target.with_dates(source.work.content, session.zone).due, publish_at)
-        if source.work.is_quiz:
-            await require_quiz_drafts(session)
     return publish_at
 
 

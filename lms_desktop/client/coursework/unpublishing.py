@@ -18,7 +18,6 @@ from lms_desktop.client.quizzes.publishing import (
     could_students_read,
     load_quiz,
     load_staff_questions,
-    require_quiz_drafts,
 )
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
@@ -49,9 +48,7 @@ async def unpublish_quiz(session: Session, work: Coursework) -> QuizDraft:
     Raises:
         InvalidInputError: A student has started it, or there is no quorum.
         CommandRejectedError: It has other student activity, or an attempt started meanwhile.
-        FeatureUnavailableError: See `require_quiz_drafts`.
     """
-    await require_quiz_drafts(session)
     await require_online(session)
     quiz = await load_quiz(session, work.record)
     if await has_started(session, quiz):

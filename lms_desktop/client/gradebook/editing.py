@@ -26,9 +26,6 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.records import load_records, release_records, save_record
-from lms_desktop.client.release_keys import (
-    member_recipient,
-)
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
@@ -301,18 +298,17 @@ def _changed_by(name: str) -> InvalidInputError:
 
 async def release_manual_grades(
     session: Session, *, course: int, item: int, students: Collection[int] | None = None
-) -> tuple[int, list[str]]:
+) -> int:
     """Release the drafts of a manual column, or the overrides of a term's or the final total.
 
     Args:
         students: Release only theirs. By default, everyone's.
 
     Returns:
-        The number released, and the names of the students who were skipped. Before rules version 3, those are
-        the students who have never signed in.
+        The number released.
     """
     members = {
-        member.person: member
+        member.person
         for member in await session.query(list_members, course, former=True)
         if students is None or member.person in students
     }
@@ -321,7 +317,5 @@ async def release_manual_grades(
     drafts = [
         record.row for record in records if not record.row.is_released and record.row.student in members
     ]
-    skipped = [row.student for row in drafts if member_recipient(session, members[row.student]) is None]
-    ready = [row for row in drafts if row.student not in skipped]
-    await release_records(session, ready)
-    return len(ready), [members[student].name for student in skipped]
+    await release_records(session, drafts)
+    return len(drafts)

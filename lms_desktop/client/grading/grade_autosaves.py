@@ -40,8 +40,8 @@ def save_grade_form_soon(
     Args:
         base_grade: The ID of the grade that the user is editing, if any.
     """
-    autosave = SavedGradeForm(content, base_grade, session.last_writes.get((GRADE, assignment, student)))
-    autosave = replace(autosave, choice=choice)
+    last_write = session.last_writes.get((GRADE, assignment, student))
+    autosave = SavedGradeForm(content, base_grade, last_write, choice=choice)
     session.local_autosaves.save_soon(_autosave_key(assignment, student), autosave)
 
 

@@ -80,7 +80,7 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
 def describe_delivery(student: GradingRow, now: int) -> str:
     """Return how a student's work arrived, or why it has not by `now` (Unix ms), for a CSV file.
 
-    The value is not translated, and those of earlier releases are kept, because schools' scripts read them.
+    The value is not translated, because schools' scripts read it.
     """
     match state := student.status_at(now).delivery:
         case WorkState.SUBMITTED:

@@ -28,7 +28,6 @@ from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.script_release import find_stray_annotations
 from lms_desktop.client.grading.script_status import count_unassigned_pages
 from lms_desktop.client.release_keys import (
-    can_defer_keys,
     member_recipient,
 )
 from lms_desktop.client.session import Session, WriteResult
@@ -88,15 +87,12 @@ class ReleasePreview:
     Attributes:
         shows_answers_early: Results include a quiz's answer key, and some students can still take it.
         unassigned_pages: How many scanned pages have no student yet.
-        needs_update: A grade is withheld only because its student has never signed in, and the school's
-            rules version cannot defer their key.
     """
 
     assignment: int
     lines: tuple[ReleaseLine, ...]
     shows_answers_early: bool = False
     unassigned_pages: int = 0
-    needs_update: bool = False
 
     def only_for(self, students: Collection[int]) -> "ReleasePreview":
         """Return a copy of this preview that releases only the grades of `students`."""
@@ -138,12 +134,8 @@ async def preview_release(
     is_online = (await session.status()).quorum
     scripts = {row.student: row.script for row in grading_list.rows}
     strays = await find_stray_annotations(session, grading_list.row, scripts)
-    needs_update = False
     for row in grading_list.rows:
         reason = _withhold_reason(row)
-        if not (reason or row.has_signed_in or can_defer_keys(session)):
-            reason = _("has not signed in yet")
-            needs_update = True
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
             reason = _("offline: work may have arrived")
         is_unsynced = session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}
@@ -162,7 +154,6 @@ async def preview_release(
         tuple(lines),
         _shows_answers_early(grading_list, await session.now_ms()),
         await count_unassigned_pages(session, grading_list.row),
-        needs_update,
     )
 
 
@@ -258,7 +249,7 @@ async def _wrap_grade_keys(
     rows = await session.query(list_assignment_grades, assignment.assignment)
     grades = {row.grade: row for row in rows}
     members = await session.query(list_members, assignment.course, former=True)
-    recipients = {member.person: member_recipient(session, member) for member in members}
+    recipients = {member.person: member_recipient(member) for member in members}
     arrived = await _find_arrivals(session, assignment.assignment, students)
     wrapped_keys = []
     for student in students:

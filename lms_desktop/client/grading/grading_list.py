@@ -371,7 +371,7 @@ async def load_grading_list(
         rubric=rubric,
         concurrent_scores=concurrent,
         regrades=regrades,
-        partners=(await session.query(list_partners, assignment, 0)),
+        partners=await session.query(list_partners, assignment, 0),
         shared_times=await _load_shared_times(session, statuses, versions, grades),
         scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
         # The rest of a release may still be in the outbox.
@@ -637,12 +637,11 @@ def _with_counted_version(row: GradingRow, choice: VersionChoice, *, is_quiz: bo
     return replace(row.with_choice(choice), has_stale_zero=has_stale_zero)
 
 
-def choose_version(session: Session, row: GradingRow, submission: int | None) -> GradingRow:
+def choose_version(row: GradingRow, submission: int | None) -> GradingRow:
     """Return a copy of `row` whose next saved grade makes `submission` the version that counts.
 
     With None, the grade is for no submission. Choosing an earlier version also marks the current one as
-    declined, so that it no longer needs grading. Rules version 1 cannot record this, so in such a school
-    the current version still appears as ungraded.
+    declined, so that it no longer needs grading.
     """
     is_declined = submission != row.current_submission
     return row.with_choice(VersionChoice(submission, row.current_submission if is_declined else None))

@@ -66,7 +66,6 @@ async def save_rubric(
 
     Raises:
         InvalidInputError: The rubric is too large.
-        FeatureUnavailableError: A share is to be kept, but the school is on rules version 1.
         CommandRejectedError: The user is not an instructor of the course.
     """
     check_rubric(rubric)

@@ -20,7 +20,6 @@ from msgspec.structs import replace
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import RandomDraw, plan_questions
-from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.batch import wait_until_settled
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.dates import shift_dates
@@ -46,9 +45,8 @@ from lms_desktop.client.quizzes.bank.shared_questions import load_quiz_questions
 from lms_desktop.client.records import decrypt_records, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.entries import dropped_settings
 from lms_desktop.import_export.courses.model import CourseItem, CourseModel, Kind, about, renumber_questions
-from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
+from lms_desktop.import_export.questions.conversion import content_key
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import ItemState, OutboxItem
@@ -65,11 +63,10 @@ from lms_desktop.school.import_history import MAX_IMPORTED_KEYS, ImportHistory
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
-from lms_desktop.text.markdown import IMAGE_URL, escape_markdown
+from lms_desktop.text.markdown import IMAGE_URL
 from lms_desktop.wire import encode
 
 _DAY_MS: Final = 86_400_000
-_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
 _ITEM_ERRORS: Final = (InvalidFileError, InvalidInputError, CommandRejectedError)
 
 
@@ -95,11 +92,6 @@ class ImportExportReport:
     notes: tuple[str, ...]
 
 
-async def require_lesson_support(session: Session) -> None:
-    """Raise `InvalidInputError` unless the school's rules version can store OATutor's lessons."""
-    await session.refresh_settings()
-
-
 class CourseImport:
     """Previews and runs the import of one parsed export into one course.
 
@@ -115,7 +107,7 @@ class CourseImport:
         self._course = course
         self._files = source.files
         self._outline = source.outline
-        self._model = _fit_questions(source.model, session.rules_version)
+        self._model = source.model
         self._bank = ItemBank(session, course)
         self._present: set[int] = set()  # plan IDs
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
@@ -131,7 +123,6 @@ class CourseImport:
             for index, question in enumerate(self._model.questions)
         ]
         notes = self._model.notes + _number_format_notes(self._model, self._bank.locale)
-        has_draft_rubrics = any(item.rubric and item.draft_reason for item in self._model.items)
         default = await load_default_scheme(self._session, self._course)
         if self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
             notes += (_("This course keeps its own grading scheme. Check the categories in the gradebook."),)
@@ -187,8 +178,8 @@ class CourseImport:
             on_progress(done, len(items))
             if item.plan_id not in self._present:
                 try:
-                    item = self._with_supported_type(replace(item, notes=()))
-                    item = await self._store_images(self._with_supported_dates(item))
+                    item = replace(item, notes=())
+                    item = await self._store_images(item)
                     await self._add_item(item, options)
                     self._present.add(item.plan_id)
                 except _ITEM_ERRORS as error:
@@ -225,8 +216,7 @@ class CourseImport:
                 titles.remove(item.title)
                 self._present.add(item.plan_id)
         await self._bank.load()
-        is_repeat = any(item.plan_id in self._present for item in self._model.items)
-        self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank, is_repeat)
+        self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank)
         await self._protect_answers()
         history = await load_records(
             session, ImportHistory, course=course, skip_locked=self._restores_deleted
@@ -360,15 +350,6 @@ class CourseImport:
                 text = re.sub(rf"!\[([^]]*)\]\({placeholder}\)(?:\{{width=\d+\}})?", r"\1", text)
                 item = item.with_notes(error.message)
         return replace(item, text=text)
-
-    def _with_supported_type(self, item: CourseItem) -> CourseItem:
-        """Use the default submission type, and report that, if the school cannot use the item's yet."""
-        work = item.assignment
-        return item
-
-    def _with_supported_dates(self, item: CourseItem) -> CourseItem:
-        """Leave out and report the opening and closing dates if the school cannot use them yet."""
-        return item
 
     async def _add_item(self, item: CourseItem, options: ImportOptions) -> None:
         is_draft = options.as_drafts or bool(item.draft_reason)
@@ -528,53 +509,19 @@ def _settings(scheme: GradingScheme) -> GradingScheme:
     return replace(scheme, rules=())
 
 
-def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
-    """Return the model without the question settings that `rules_version` lacks, noting each loss."""
-    questions = []
-    for question in model.questions:
-        item, lost = fit_to_school(question.item, rules_version)
-        questions.append(replace(question, item=item, notes=question.notes + lost))
-    return replace(model, questions=tuple(questions))
-
-
-def _topic_as_page(item: CourseItem) -> CourseItem:
-    """Convert a discussion to a page with its prompt, for a school whose rules version has no discussions."""
-    if item.kind is not Kind.DISCUSSION or item.assignment is None:
-        return item
-    text = item.text or escape_markdown(item.title)
-    page = replace(item, kind=Kind.PAGE, text=text, assignment=None, rubric=None)
-    return page.with_notes(
-        _("Its prompt becomes a page. Discussions need every computer to be updated."),
-        *dropped_settings({_("grading"): item.assignment.points}),
-    )
-
-
 def _history_key(question: QuizItem) -> int:
     return int.from_bytes(content_key(question)[:6])
 
 
-def _match_questions(model: CourseModel, bank: ItemBank, is_repeat: bool) -> dict[int, int]:
-    """Return the bank IDs of the model's questions. Each question of the bank matches at most one.
-
-    Args:
-        is_repeat: The export was imported before. Under rules version 1, that left out the hints.
-    """
-    questions = {index: question.item for index, question in enumerate(model.questions) if question.item}
-    matches = _match_content(questions, bank, taken=set())
-    unmatched = {index: item for index, item in questions.items() if item.hints and index not in matches}
-    if is_repeat and unmatched:
-        without_hints = {index: item.without_hints() for index, item in unmatched.items()}
-        matches |= _match_content(without_hints, bank, taken=set(matches.values()))
-    return matches
-
-
-def _match_content(questions: Mapping[int, QuizItem], bank: ItemBank, taken: set[int]) -> dict[int, int]:
+def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:
+    """Return the bank IDs of the model's questions. Each question of the bank matches at most one."""
     unmatched: dict[bytes, list[int]] = {}
-    for index, question in questions.items():
-        unmatched.setdefault(content_key(question), []).append(index)
+    for index, question in enumerate(model.questions):
+        if question.item:
+            unmatched.setdefault(content_key(question.item), []).append(index)
     matches: dict[int, int] = {}
     for key, item in (*bank.items.items(), *bank.earlier_versions):
-        if key not in matches and key not in taken and (indexes := unmatched.get(content_key(item))):
+        if key not in matches and (indexes := unmatched.get(content_key(item))):
             matches[key] = indexes.pop(0)
     return {index: key for key, index in matches.items()}
 

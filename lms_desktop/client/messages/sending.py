@@ -156,7 +156,6 @@ async def message_students(
     Raises:
         InvalidInputError: The text is empty or too long, or there are no students.
         CannotDecryptError: A student has never signed in. Those before them have the message.
-        FeatureUnavailableError: The school is on rules version 1.
     """
     validate_post(text)
     if not students:

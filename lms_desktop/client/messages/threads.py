@@ -39,14 +39,14 @@ from lms_desktop.school.messages.threads import (
     ClassAnswer,
     ClassAnswerRow,
     ClassAnswerWithdraw,
-    DiscussionCountsRow,
+    MessageCountsRow,
     PostRow,
     ReplySeen,
     ThreadCreate,
     ThreadPost,
     ThreadResolve,
     ThreadRow,
-    get_discussion_counts,
+    get_message_counts,
     get_thread,
     list_posts,
     list_student_threads,
@@ -56,7 +56,6 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor.tutor import DocumentRow
-from lms_desktop.wire import at_version
 
 PREVIEW_CHARS = 200
 MAX_SIMILAR_ANSWERS = 3
@@ -236,9 +235,9 @@ async def count_unsent(session: Session) -> int:
     return sum(item.kind in kinds and not item.state.is_settled for item in await session.outbox())
 
 
-async def load_counts(session: Session) -> DiscussionCountsRow:
+async def load_counts(session: Session) -> MessageCountsRow:
     """Return the user's numbers of unread replies and unanswered questions."""
-    (row,) = await session.query(get_discussion_counts, session.person.number)
+    (row,) = await session.query(get_message_counts, session.person.number)
     return row
 
 
@@ -258,8 +257,7 @@ async def ask_instructor(  # noqa: PLR0913
     Args:
         conversation: The ID of a tutor conversation to link.
         pages: Passages of the course materials to cite.
-        quiz_item: The index of a question of the quiz `assignment`. Rules version 1 cannot store it, so name
-            the question in `text` too.
+        quiz_item: The index of a question of the quiz `assignment`.
         command_id: As for `Session.send`.
 
     Raises:
@@ -268,7 +266,6 @@ async def ask_instructor(  # noqa: PLR0913
     """
     validate_post(text, pages)
     content = QuestionContent(text.strip(), tuple(map(to_citation, pages)), quiz_item)
-    content = at_version(content, session.rules_version)
     staff = await session.decryptor.staff_recipient(course, session.person.number)
     own = session.decryptor.own_recipient()
     return await session.send(

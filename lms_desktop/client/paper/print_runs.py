@@ -31,7 +31,6 @@ async def save_print_run(  # noqa: PLR0913
         options: See `PrintRun`, as for `questions` and `has_withdrawn`.
 
     Raises:
-        FeatureUnavailableError: The school's rules version has no tests on paper.
         CommandRejectedError: The user is not on the staff, or the assignment has too many runs.
     """
     assert len(students) == len(layout.copies)

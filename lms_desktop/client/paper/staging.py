@@ -20,7 +20,6 @@ from lms_desktop.school.paper.placements import UNASSIGNED, PageEdit, PageState,
 from lms_desktop.school.paper.print_runs import SPARE
 from lms_desktop.school.paper.scans import MAX_FILE_NAME_LENGTH, StoredScan
 from lms_desktop.trust.item_encryption import encrypted_size
-from lms_desktop.wire import at_version
 
 MAX_UNCOMMITTED_PAGES: Final = 16
 """Reading pauses while this many pages are waiting to be replicated."""
@@ -71,7 +70,6 @@ class PageStager:
         """Wait for what an interrupted import left in the outbox, and look up what the pile has.
 
         Raises:
-            FeatureUnavailableError: The school's rules version has no tests on paper.
             InvalidInputError: There is no quorum.
             CommandRejectedError: The user is not an instructor of the course.
         """
@@ -109,8 +107,7 @@ class PageStager:
         scan = StoredScan(
             blob=await upload_blob(session, jpeg),
             thumbnail=await upload_blob(session, thumbnail),
-            # Before rules version 3, blanks are still flagged, but staff confirm them one at a time.
-            reading=at_version(reading, session.rules_version),
+            reading=reading,
             file=_derive_id(source.file),
             file_name=source.file_name[:MAX_FILE_NAME_LENGTH],
             index=source.index,

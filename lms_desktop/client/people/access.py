@@ -33,7 +33,6 @@ RECENT_DAYS = 30
 RESTORE_NOTICE_TTL_MS = 7 * DAY
 _RESTORE_NOTICE_KEY = "restore-notice"
 _MAX_ENTRIES_PER_KIND = 1_000
-_REVOCATION_VERSION = 3
 _GRANTING_COMMANDS = (
     PersonAdd,
     PersonInvite,
@@ -55,11 +54,6 @@ class ClearedRestoreNotice(Record):
     def is_only_copy(self) -> bool:
         """False, because this autosave holds none of the user's work."""
         return False
-
-
-def resets_revoke(session: Session) -> bool:
-    """Return whether a reset ends access when it commits, rather than when its invitation is used."""
-    return True
 
 
 async def was_recently_restored(session: Session) -> bool:
@@ -153,7 +147,7 @@ async def load_dependencies(session: Session) -> AccessDependencies:
     return AccessDependencies(
         courses=await session.query(list_course_keys),
         examinees={row.student for row in examinees},
-        invitations=await session.query(list_open_invitations) if resets_revoke(session) else (),
+        invitations=await session.query(list_open_invitations),
         was_restored=await was_recently_restored(session),
     )
 

@@ -252,7 +252,7 @@ async def _wait_for_outcomes(
 async def reinvite(session: Session, *, person: PersonRow) -> PrintableInvitation:
     """Reset a person's passphrase, or replace their lost invitation, and return the new invitation.
 
-    Once the command commits, any unused invitation is revoked. From rules version 3, so are their keys.
+    Once the command commits, their keys and any unused invitation are revoked.
 
     Raises:
         CommandRejectedError: The user may not invite this person.

@@ -13,7 +13,6 @@ from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey, Qu
 from lms_desktop.client.courses.drafts import Content, Draft, encrypt_draft, new_payload
 from lms_desktop.client.errors import (
     CannotDecryptError,
-    FeatureUnavailableError,
     InvalidInputError,
     UpdateRequiredError,
     as_update_required,
@@ -48,7 +47,7 @@ from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent,
 from lms_desktop.school.schema import ERASED_HASH, AttachedBlob
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.wire import InvalidDataError, at_version, decode, encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
@@ -95,19 +94,6 @@ class _EncryptedQuiz:
     answer_key: QuizAnswerKey
 
 
-def supports_quiz_drafts(session: Session) -> bool:
-    """Return whether the school's rules let quizzes be scheduled and unpublished."""
-    return True
-
-
-async def require_quiz_drafts(session: Session) -> None:
-    """Raise `FeatureUnavailableError` unless the school `supports_quiz_drafts`."""
-    if not supports_quiz_drafts(session):
-        await session.refresh_settings()
-    if not supports_quiz_drafts(session):
-        raise FeatureUnavailableError
-
-
 async def publish_quiz(
     session: Session,
     course: int,
@@ -131,7 +117,7 @@ async def publish_quiz(
     """
     quiz = await _encrypt_quiz(session, content, key, draft)
     await upload_files(session.link, (), trailer=quiz.questions)
-    origin = None if draft is None else draft_reference(draft.number, draft.payload, session.rules_version)
+    origin = None if draft is None else draft_reference(draft.number, draft.payload)
     command = AssignmentPublish(course, quiz.content, origin, quiz.definition, plan_id)
     command_id = session.new_command_id()
     await _send_with_keys(session, command_id, command, quiz, draft)
@@ -155,11 +141,7 @@ async def schedule_quiz(
 
     Returns:
         The ID of the draft, which the assignment keeps.
-
-    Raises:
-        FeatureUnavailableError: See `require_quiz_drafts`.
     """
-    await require_quiz_drafts(session)
     quiz = await _encrypt_quiz(session, content, key, draft)
     payload = replace(new_payload(content), quiz=quiz.definition)
     manifest = await upload_files(session.link, (), key=payload.file_key(course), trailer=quiz.questions)
@@ -181,7 +163,7 @@ async def _encrypt_quiz(
     content_key = generate_item_key()
     if content.kind.can_print and draft is not None:
         key, content_key = await _keep_printed_questions(session, draft, key) or (key, content_key)
-    prompts = at_version(key.content(), session.rules_version)  # loses only how input is read
+    prompts = key.content()
     settings = key.settings
     questions = await asyncio.to_thread(
         lambda: encrypt(content_key, pad(encode(key if settings.practice else prompts)), _CONTENT_TAG)
@@ -372,9 +354,6 @@ async def replace_answer_key(
     """Store the result of `QuizKey.corrected`. The questions that students see do not change.
 
     The key of a practice quiz also goes to students, who are marked on their own computers.
-
-    Raises:
-        FeatureUnavailableError: It is a practice quiz, and the school is on rules version 1.
     """
     await session.require_supported(key)
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))

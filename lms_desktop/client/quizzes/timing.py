@@ -73,8 +73,7 @@ async def set_extra_time(session: Session, course: int, percents: Mapping[int, i
     records = {record.row.student: record.content for record in current}
     now = await cluster_time(session)
     for student, percent in percents.items():
-        changed = records.get(student, ExtraTime(0)).changed_to(percent, now)
-        records[student] = changed
+        records[student] = records.get(student, ExtraTime(0)).changed_to(percent, now)
     members = [row for row in await session.query(list_members, course) if not row.staff]
     for row in members:
         if percents.get(row.person) and not row.key:

@@ -22,9 +22,6 @@ from lms_desktop.client.records import (
     save_record,
     upload_blob,
 )
-from lms_desktop.client.release_keys import (
-    member_recipient,
-)
 from lms_desktop.client.report_cards.card_table import table_rows
 from lms_desktop.client.report_cards.class_cards import (
     CardLine,
@@ -38,7 +35,6 @@ from lms_desktop.client.report_cards.wording import describe_course_scales
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
-from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.records import get_records
 from lms_desktop.school.report_cards.card_style import CardScale
 from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSeal, CardText, ReportCard
@@ -153,17 +149,11 @@ async def save_cards(session: Session, signed: SignedCards, folder: Path) -> lis
     return paths
 
 
-async def release_cards(session: Session, sheet: CardSheet, signed: SignedCards) -> list[str]:
-    """Let each student see their card, and return the names of those who were skipped.
-
-    Before rules version 3, students who have never signed in are skipped.
-    """
-    members = await session.query(list_members, sheet.course.course, former=True)
-    skipped = {member.person for member in members if member_recipient(session, member) is None}
+async def release_cards(session: Session, signed: SignedCards) -> None:
+    """Let each student see their card."""
     await release_records(
         session, [record.row for _line, record in signed.cards if not record.row.is_released]
     )
-    return [line.tutee.name for line, _record in signed.cards if line.student in skipped]
 
 
 async def withdraw_cards(session: Session, sheet: CardSheet, lines: Sequence[CardLine]) -> None:

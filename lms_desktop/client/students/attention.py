@@ -261,10 +261,7 @@ class AttentionTracker:
         ]
         students.sort(key=lambda entry: (-entry.weight, sort_name(entry.name), entry.student))
         has_students = any(assessor.lines for assessor in self._assessors.values())
-        can_set = True
         without_pass_mark = tuple(
-            row
-            for row in self._courses
-            if can_set and row.is_staff and self._assessors[row.course].lacks_pass_mark
+            row for row in self._courses if row.is_staff and self._assessors[row.course].lacks_pass_mark
         )
         return AttentionReport(tuple(students), tuple(unreadable), has_students, without_pass_mark)

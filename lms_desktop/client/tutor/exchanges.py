@@ -167,7 +167,7 @@ class Exchange(ExchangeHeader):
         records: The current answer from the school's records, in place of `text`. It is computed only for the
             author and never stored.
         is_work_check: `reason` starts with what code found in the student's work.
-        checked_lines: How that work was read. It is empty for answers from before rules version 3.
+        checked_lines: How that work was read.
         is_deferred: The answer has only quotes, and its author can ask for the generated explanation.
         is_explanation: The author asked this question again with **Explain**.
     """

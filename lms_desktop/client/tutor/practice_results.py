@@ -49,7 +49,7 @@ class PracticeHistory:
 
 
 def keeps_results(session: Session) -> bool:
-    """Return whether the user's practice is recorded: they are a student, and the school's rules allow it."""
+    """Return whether the user's practice is recorded. Only that of students is."""
     return session.person.role is Role.STUDENT
 
 

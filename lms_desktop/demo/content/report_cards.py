@@ -99,4 +99,4 @@ async def _release_cards(form: Classroom, term: SchoolTerm) -> None:
     for line in lines:
         sheet.comments.edit(line.student, ReportText(comment=_TUTOR_COMMENTS[line.tutee.username]))
     await sheet.comments.save()
-    await signing.release_cards(tutor, sheet, await signing.sign_cards(tutor, sheet, lines))
+    await signing.release_cards(tutor, await signing.sign_cards(tutor, sheet, lines))

@@ -5,8 +5,6 @@ from pathlib import Path
 from msgspec import json, msgpack
 from msgspec.structs import replace
 
-from lms_desktop.assessment.items import QuizItem
-from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.i18n import _, set_language
 from lms_desktop.import_export.courses.books.epub import read_epub
 from lms_desktop.import_export.courses.books.library import BookLibrary
@@ -84,22 +82,12 @@ def _within_limits(model: CourseModel) -> CourseModel:
     return replace(model, items=items)
 
 
-def _validate_saved_question(item: QuizItem) -> None:
-    """Like `QuizItem.validate`, but allow the ambiguous algebraic keys that earlier releases saved."""
-    body = item.body.with_explicit_keys() if isinstance(item.body, Algebraic) else item.body
-    hints = tuple(
-        replace(hint, body=hint.body.with_explicit_keys()) if isinstance(hint.body, Algebraic) else hint
-        for hint in item.hints
-    )
-    replace(item, body=body, hints=hints).validate()
-
-
 def _read_own_export(package: Package) -> CourseModel:
     model = json.decode(package.read(MODEL_FILE), type=CourseModel)
     images = {url: str(package.paths[name]) for url, name in model.images.items() if name in package}
     for question in model.questions:
         if question.item:
-            _validate_saved_question(question.item)
+            question.item.validate()
 
     def locate(item: CourseItem) -> CourseItem:
         problems = [about(file.name, why) for file in item.files if (why := package.problem(file.path))]

@@ -17,7 +17,7 @@ from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
 from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
 from lms_desktop.import_export.report import ImportStatus
-from lms_desktop.wire import at_version, encode, required_version
+from lms_desktop.wire import encode
 
 
 class ConvertedItem(NamedTuple):
@@ -71,37 +71,6 @@ def decimal_question(answers: Iterable[NumericAnswer]) -> Numeric:
         if key and not key.has_form(body.form):
             body = replace(body, form=key.form)
     return body
-
-
-def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem | None, tuple[str, ...]]:
-    """Remove the features of a question that a school at an older `rules_version` cannot store.
-
-    Returns the simplified question, or None if it cannot be stored at all, and notes on what was lost.
-    """
-    if item is None or required_version(item) <= rules_version:
-        return item, ()
-    notes: list[str] = []
-
-    def simplify(body: Numeric, _blank: int) -> Numeric:
-        if body.form != "any":
-            notes.append(_("Any form of the number is accepted, such as 56/7 for 8."))
-        return at_version(body, rules_version)
-
-    simplified = replace(item, hints=at_version(item.hints, rules_version))
-    simplified = map_numeric(simplified, simplify)
-    advice = _("Update every computer in the school to keep all of its settings.")
-    if required_version(simplified) > rules_version:
-        return None, (_("This school cannot store the question yet."), advice)
-    return simplified, (*dict.fromkeys(notes), advice)
-
-
-def _describe_lost_practice_fields(item: QuizItem) -> list[str]:
-    notes = []
-    if item.hints or item.skills:
-        notes.append(_("Hints and skills were left out."))
-    if item.attribution:
-        notes.append(_("The source and licence were added to the question text."))
-    return notes
 
 
 def convert_item(

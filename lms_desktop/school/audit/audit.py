@@ -407,8 +407,8 @@ class LastErasureRow(Row):
         """Return whether an autosave was written before this erasure, and so must be erased too.
 
         `stamp` is the log index of the newest erasure that the autosave's writer knew of, which is reliable
-        even if clocks were wrong. `log_time` (Unix ms) is compared too, because erasures under rules version
-        1 recorded no index, and a stamp may refer to a log that a disaster recovery abandoned.
+        even if clocks were wrong. `log_time` (Unix ms) is compared too, because a stamp may refer to a log
+        that a disaster recovery abandoned.
         """
         return stamp < self.mark or log_time < self.timestamp
 

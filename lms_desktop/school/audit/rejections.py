@@ -17,7 +17,7 @@ from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem
 from lms_desktop.school.messages.threads import ThreadPost
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
-from lms_desktop.school.people.erasures import erasure_mark, has_unmarked_erasure, schedule_erasure
+from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
 from lms_desktop.school.people.people import Role, get_person
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RecordSave
@@ -123,7 +123,7 @@ def record_rejection(
     The return value is `result`, plus the change flags that make apps show the notice.
 
     The caller must have verified the signature, with a former key if the code is `BAD_SIGNATURE`. Nothing is
-    recorded before rules version 2, or for a command that is unreadable or will be retried.
+    recorded for a command that is unreadable or will be retried.
 
     Args:
         body: The encoded command, or its tombstone.
@@ -220,7 +220,7 @@ def _predates_erasure(db: Database, command: Command, student: int) -> bool:
         for part in (command, *astuple(command))
         if isinstance(part, Command | EncryptedItem)
     )
-    return max(stamps) < erasure_mark(db, student) or has_unmarked_erasure(db, student)
+    return max(stamps) < erasure_mark(db, student)
 
 
 def is_recorded_rejection(db: Database, index: int) -> bool:

@@ -322,18 +322,6 @@ def list_announcements_for_person(db: Database, person: int) -> list[Announcemen
     return fetch_rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person}))
 
 
-@query(remote=Remote("person", rows=Scope.COURSE, blank=_HIDDEN_COUNTS))
-def get_announcement(db: Database, number: int, person: int) -> list[AnnouncementRow]:
-    """Return an announcement by ID, or no rows if `person` cannot see it."""
-    return fetch_rows(
-        AnnouncementRow,
-        db.execute(
-            _ANNOUNCEMENTS + f"WHERE a.announcement = :number AND (NOT a.withdrawn OR {_CAN_EDIT})",
-            {"number": number, "person": person},
-        ),
-    )
-
-
 @query
 def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow]:
     """Return an announcement's audience with each person's read status, sorted by name."""

@@ -26,7 +26,6 @@ from lms_desktop.school.revisions import add_first_revision, add_revision, revis
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
-    active_rules_version,
     column_eraser,
     insert,
     register_tables,
@@ -50,7 +49,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.years import (
     ALL_COURSES,
-    AddedScope,
+    CourseScope,
     YearIds,
     course_finished_sql,
     course_past_sql,
@@ -192,7 +191,7 @@ class CourseUnenrol(Command):
 
 
 register_tables("""
-CREATE TABLE IF NOT EXISTS school_late_defaults ( -- only for courses created under rules version 2 or later
+CREATE TABLE IF NOT EXISTS school_late_defaults (
     course INTEGER PRIMARY KEY,
     zone TEXT NOT NULL,
     follows_calendar INTEGER NOT NULL
@@ -307,7 +306,7 @@ KEEPER_ROLE_SQL = (
 
 
 def reject_keyless_staff(db: Database, course: int, ctx: CommandContext) -> None:
-    """From rules version 3, reject the command if its author is on the staff but lacks the newest key.
+    """Reject the command if its author is on the staff but lacks the newest key.
 
     Call this for commands that change who can read existing work. Such an author may be whoever redeemed a
     teacher's invitation, and colleagues' apps would wrap the work for the readers whom they name.
@@ -404,11 +403,11 @@ def require_instructor(db: Database, course: int, ctx: CommandContext) -> None:
     require_staff(db, course, ctx)
 
 
-def next_generation_number(previous: int, epoch: EpochRow, rules_version: int) -> int:
+def next_generation_number(previous: int, epoch: EpochRow) -> int:
     """Return the number of the course or group key that follows generation `previous` in the current `epoch`.
 
     A restore or disaster recovery can lose a generation for which work was already encrypted. If its number
-    were reused, nodes would accept that work although staff cannot open it. From rules version 3, numbering
+    were reused, nodes would accept that work although staff cannot open it. Numbering
     therefore continues at the timestamp of the new epoch. The epoch's own number would repeat if one backup
     were restored twice.
     """
@@ -423,9 +422,8 @@ def _check_generation(db: Database, generation: KeyGeneration, previous: int, pa
     Its private key must also be wrapped for the current parent key, and only for people who may be staff.
     """
     require(is_valid_encryption_key(generation.public), Outcome.INVALID)
-    if generation.number != previous + 1:  # That stays valid for commands queued under earlier rules.
-        expected = next_generation_number(previous, list_epochs(db)[-1], active_rules_version(db))
-        require(previous and generation.number == expected, Outcome.WRONG_GENERATION)
+    expected = next_generation_number(previous, list_epochs(db)[-1]) if previous else 1
+    require(generation.number == expected, Outcome.WRONG_GENERATION)
     require(generation.wrapped_for_parent.key == parent_generation, Outcome.WRONG_GENERATION)
     require((generation.predecessor is None) == (previous == 0), Outcome.WRONG_GENERATION)
     staff = generation.members
@@ -893,7 +891,7 @@ _OWN_COURSES = Remote(
 
 @query(remote=_OWN_COURSES)
 def list_courses(
-    db: Database, person: int, former: bool = False, scope: AddedScope = ALL_COURSES
+    db: Database, person: int, former: bool = False, scope: CourseScope = ALL_COURSES
 ) -> list[CourseRow]:
     """Return the courses that a person teaches, assists or takes. Administrators get all courses.
 

@@ -169,12 +169,12 @@ class DraftReference(Record):
 
     draft: Number
     nonce: ContentHash
-    secret: Hash | None = None
+    secret: Hash
 
 
-def draft_reference(draft: int, payload: DraftContent, rules_version: int) -> DraftReference:
-    """Build the `DraftReference` for a publish command. It includes the embargo secret from version 2 on."""
-    return DraftReference(draft, payload.nonce, (embargo_secret(payload.nonce)))
+def draft_reference(draft: int, payload: DraftContent) -> DraftReference:
+    """Build the `DraftReference` for a publish command."""
+    return DraftReference(draft, payload.nonce, embargo_secret(payload.nonce))
 
 
 register_tables(f"""
@@ -449,8 +449,7 @@ def publish_to_course(
     if draft is not None:
         stable_id = _carry_over(db, course, draft.draft, item)
         _delete_draft(db, draft.draft)
-        if draft.secret is not None:
-            lift_embargo(db, draft.secret)
+        lift_embargo(db, draft.secret)
     if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
         set_plan_record(db, course, plan_id, item, is_section=is_section)
     return Publication(item, scheduled_by, stable_id)

@@ -51,7 +51,7 @@ from lms_desktop.school.schema import (
     Trait,
     length_range,
 )
-from lms_desktop.school.years import ALL_COURSES, AddedScope
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import Record
 
@@ -202,7 +202,7 @@ def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:
 
 
 @query(remote=Remote("person", rows=Scope.ANY_COURSE, where=_may_be_own))
-def list_override_ids(db: Database, person: int, scope: AddedScope = ALL_COURSES) -> list[OverrideIdRow]:
+def list_override_ids(db: Database, person: int, scope: CourseScope = ALL_COURSES) -> list[OverrideIdRow]:
     """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
 
     They are in log order.

@@ -58,7 +58,7 @@ class TopicPost(Command):
     """Add a post to a topic (its course's students and staff).
 
     Attributes:
-        parent: The post that it replies to, which must not be a reply. From rules version 3, a student
+        parent: The post that it replies to, which must not be a reply. A student
             cannot reply to a post that is hidden or held.
         content: Encrypted for its author, as the item's student, and for their staff.
         class_key: The post's key, encrypted with a topic key so that classmates can read the post. It is

@@ -62,7 +62,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.submissions.partners import SHARED_SUBMISSIONS_SQL
 from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
-from lms_desktop.school.years import ALL_COURSES, AddedScope
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.wire import Record
 
 
@@ -534,7 +534,7 @@ def list_grades_by_id(db: Database, grades: Numbers) -> list[GradeRow]:
 
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
-def list_student_grades(db: Database, student: int, scope: AddedScope = ALL_COURSES) -> list[GradeRow]:
+def list_student_grades(db: Database, student: int, scope: CourseScope = ALL_COURSES) -> list[GradeRow]:
     """Return a student's current released grades, newest first."""
     where = f"""WHERE g.grade IN (
         SELECT t.released FROM school_assignments b

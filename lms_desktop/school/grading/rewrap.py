@@ -33,7 +33,7 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import Command, Database, Number, Numbers, Trait, length_range
-from lms_desktop.school.years import ALL_COURSES, AddedScope, CourseScope, course_past_sql
+from lms_desktop.school.years import ALL_COURSES, CourseScope, course_past_sql
 from lms_desktop.wire import Record
 
 MAX_REQUESTED_COURSES = 500
@@ -434,7 +434,7 @@ WHERE s.course = ? AND s."group" = 0 ORDER BY p.name, p.person
 
 @query(remote=Remote("student", rows=Scope.COURSE))
 def list_pending_rewraps(
-    db: Database, student: int, scope: AddedScope = ALL_COURSES
+    db: Database, student: int, scope: CourseScope = ALL_COURSES
 ) -> list[PendingRewrapRow]:
     """Return the courses in which staff have yet to rewrap a student's items for their current key."""
     sql = _PENDING_REWRAPS.format(scope=scope.sql("e.course"))

@@ -472,15 +472,16 @@ def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -
     """
     span = (offset_ms, first - _LEEWAY_MS, last + _LEEWAY_MS)
     for table in ("school_tokens", "school_machines", "school_devices"):
-        db.execute(f"UPDATE {table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span)
+        db.execute(
+            f"UPDATE {'archived_at', table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span
+        )
     columns = db.execute(
         "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"
         " AND t.name GLOB 'school_*'"
         " AND t.name NOT IN ('school_submission_status', 'school_clock_corrections')"
     ).fetchall()
-    clock_columns = _CLOCK_COLUMNS | {"archived_at"}
     for table, column in columns:
-        if column in clock_columns:
+        if column in _CLOCK_COLUMNS:
             db.execute(f"UPDATE {table} SET {column} = {column} - ? WHERE {column} BETWEEN ? AND ?", span)
 
 

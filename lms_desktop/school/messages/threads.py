@@ -64,7 +64,7 @@ from lms_desktop.school.schema import (
     without_content,
 )
 from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
-from lms_desktop.school.years import ALL_COURSES, AddedScope
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.trust.tutor_messages import FileIndex, MediaOffset
 from lms_desktop.wire import Record, decode
 
@@ -630,11 +630,8 @@ class ClassAnswerRow(Row):
     new: bool
 
 
-class DiscussionCountsRow(Row):
-    """A person's badge counts: unanswered threads in courses they teach, and their unread messages.
-
-    This name and `get_discussion_counts` are part of the format of 0.1.0, which called messages discussions.
-    """
+class MessageCountsRow(Row):
+    """A person's badge counts: unanswered threads in courses they teach, and their unread messages."""
 
     unanswered: int
     unread: int
@@ -731,7 +728,7 @@ def list_threads(db: Database, course: int, person: int) -> list[ThreadRow]:
 
 # As at school, students keep their threads when an assignment is archived or they leave the course.
 @query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
-def list_student_threads(db: Database, student: int, scope: AddedScope = ALL_COURSES) -> list[ThreadRow]:
+def list_student_threads(db: Database, student: int, scope: CourseScope = ALL_COURSES) -> list[ThreadRow]:
     """Return up to `MAX_THREADS` of a student's threads, most recently active first."""
     return _select_threads(db, f"q.student = ? AND {scope.sql('q.course')}", _RECENT_FIRST, student)
 
@@ -861,7 +858,7 @@ def list_unread_replies(db: Database, student: int) -> list[ReplyRow]:
 
 
 @query
-def get_discussion_counts(db: Database, person: int) -> list[DiscussionCountsRow]:
+def get_message_counts(db: Database, person: int) -> list[MessageCountsRow]:
     """Return one row with a person's numbers of unanswered threads and unread replies."""
     waiting = sum(row.unanswered for row in list_unanswered_counts(db, person))
-    return [DiscussionCountsRow(waiting, len(list_unread_replies(db, person)))]
+    return [MessageCountsRow(waiting, len(list_unread_replies(db, person)))]

@@ -7,8 +7,6 @@ A person's *mark* is the log index of their latest erasure. Personal content car
 mark, of any person, that the writer's computer knew. For example, after an erasure at index 500, content
 about that person with the stamp 320 is rejected. The stamp is a fencing token (Kleppmann, 2016), so no clock
 is involved.
-
-Erasures from before rules version 2 leave no mark, because the apps of that time stamped nothing.
 """
 
 from lms_desktop.school.outcomes import Outcome
@@ -34,8 +32,7 @@ CREATE TABLE IF NOT EXISTS school_erasure_marks (
 CREATE TABLE IF NOT EXISTS school_departures (
     person INTEGER PRIMARY KEY,
     position INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL,
-    has_unmarked_erasure INTEGER NOT NULL
+    timestamp INTEGER NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_scheduled_erasures (position INTEGER PRIMARY KEY);
 """)
@@ -61,23 +58,6 @@ def set_erasure_mark(db: Database, person: int, index: int) -> None:
     db.execute("INSERT OR REPLACE INTO school_erasure_marks VALUES (?, ?)", (person, index))
 
 
-def note_unmarked_erasure(db: Database, person: int) -> None:
-    """Flag a deactivated person as erased under rules version 1, which records no log index for erasures.
-
-    The flag lasts until the account is reactivated. For an active person, this does nothing.
-    """
-    db.execute("UPDATE school_departures SET has_unmarked_erasure = 1 WHERE person = ?", (person,))
-
-
-def has_unmarked_erasure(db: Database, person: int) -> bool:
-    """Return whether a deactivated person's data was erased under rules version 1.
-
-    They have been unable to write since, so any work of theirs that still arrives predates the erasure.
-    """
-    sql = "SELECT count(*) FROM school_departures WHERE person = ? AND has_unmarked_erasure"
-    return bool(select_int(db, sql, (person,)))
-
-
 def erasure_mark(db: Database, person: int) -> int:
     """Return the log index at which a person's data was last erased, or 0.
 
@@ -89,7 +69,7 @@ def erasure_mark(db: Database, person: int) -> int:
 
 def is_erased_leaver(db: Database, person: int) -> bool:
     """Return whether a person is deactivated, and their data has been erased since they left."""
-    sql = "SELECT count(*) FROM school_departures WHERE person = ? AND (has_unmarked_erasure OR position < ?)"
+    sql = "SELECT count(*) FROM school_departures WHERE person = ? AND position < ?"
     return bool(select_int(db, sql, (person, erasure_mark(db, person))))
 
 

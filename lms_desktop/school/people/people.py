@@ -1,6 +1,6 @@
 """User accounts with their roles, keys and invitations.
 
-From rules version 3, a reset *revokes* a person's keys by clearing their current public and wrapped keys.
+A reset *revokes* a person's keys by clearing their current public and wrapped keys.
 Nothing can then be verified with them or wrapped for them. ``school_person_keys`` keeps the public keys, so
 that old signatures can still be attributed. Deactivation clears only the encryption key, until reactivation.
 """
@@ -100,8 +100,8 @@ class PersonAdd(Command):
 class PersonInvite(Command):
     """Issue a new invitation, revoking earlier ones, after an invitation or passphrase is lost.
 
-    Administrators may invite anyone. Instructors may invite their own students. From rules version 3,
-    this also revokes the person's keys.
+    Administrators may invite anyone. Instructors may invite their own students.
+    This also revokes the person's keys.
     """
 
     person: Number
@@ -490,7 +490,7 @@ def set_account_active(db: Database, command: PersonSetActive, ctx: CommandConte
         db.execute("DELETE FROM school_departures WHERE person = ?", (command.person,))
     else:
         departure = (command.person, ctx.index, ctx.timestamp)
-        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?, 0)", departure)
+        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?)", departure)
         end_grants(db, "person", command.person)
         _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
         changes = _close_credentials_from(db, command.person, ctx)

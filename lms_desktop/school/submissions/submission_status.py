@@ -42,7 +42,7 @@ from lms_desktop.school.submissions.work_status import (
     WorkStatus,
     work_status,
 )
-from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, AddedScope
+from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, CourseScope
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_submission_status (
@@ -114,7 +114,6 @@ class SubmissionStatusRow(Row):
         held: The newest submission that arrived after closing or was rejected, and that staff can accept.
         is_held_rejected: The `held` submission was rejected, as opposed to arriving after the closing date.
         is_practice: It is a practice quiz, which nobody has to submit.
-        submission_type: Always the default until the school has rules version 2.
         script_state: The state of the student's scanned test. Set only for staff, and only for work on paper.
         has_script_change: The scanned test was saved or withdrawn after the draft grade, or differs from the
             one that was released with the grade. Set in the same cases as `script_state`.
@@ -452,7 +451,7 @@ def _absences(row: dict[str, Any]) -> deadlines.Absences:
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_statuses(
-    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
+    db: Database, student: int, accommodations: Accommodations = (), scope: CourseScope = ALL_COURSES
 ) -> list[SubmissionStatusRow]:
     """Return a student's status in every assignment, without draft grades.
 
@@ -526,7 +525,7 @@ def list_outstanding_assignments(
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_graded_assignments(
-    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
+    db: Database, student: int, accommodations: Accommodations = (), scope: CourseScope = ALL_COURSES
 ) -> list[SubmissionStatusRow]:
     """Return a student's assignments that have a released grade, most recently released first."""
     # A plain NOT NULL would let SQLite start from the student's statuses of all years.
@@ -555,7 +554,7 @@ def list_graded_without_submission(
     """Return the overdue work that `list_missing_submissions` omits because it has a grade, newest first.
 
     Such work is still missing if the grade is blank or only a reminder, which a node cannot tell. The same
-    limit applies. Nodes have this query from rules version 3.
+    limit applies.
     """
     statuses = _select_unsubmitted(db, person, now, accommodations, "t.grade IS NOT NULL")
     return [status for status in statuses if status.status_at(now).is_unmet]

@@ -71,7 +71,7 @@ from lms_desktop.school.submissions.submission_status import (
     SUBMITTED_SQL,
 )
 from lms_desktop.school.year_archives import archive_year_sql
-from lms_desktop.school.years import ALL_COURSES, AddedScope
+from lms_desktop.school.years import ALL_COURSES, CourseScope
 from lms_desktop.trust.receipts import required_attestations
 
 CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
@@ -696,7 +696,7 @@ def list_submissions_by_id(db: Database, submissions: Numbers) -> list[Submissio
 
 @query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_submissions(
-    db: Database, student: int, accommodations: Accommodations = (), scope: AddedScope = ALL_COURSES
+    db: Database, student: int, accommodations: Accommodations = (), scope: CourseScope = ALL_COURSES
 ) -> list[SubmissionRow]:
     """Return every version that a student has submitted, newest first, except rejected ones."""
     where = f"""s.submission IN (

@@ -12,9 +12,8 @@ from PySide6.QtWidgets import QStackedWidget, QTabWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.versions import content_to_edit
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
@@ -44,8 +43,6 @@ class _Tab(NamedTuple):
     module: str
     page: str
     is_visible: Callable[[CourseRow], bool] = lambda course: True
-    requires: object = None
-    """The feature that the tab needs. The tab is hidden unless `Session.supports` accepts this value."""
 
 
 TABS = {
@@ -53,11 +50,7 @@ TABS = {
     "announcements": _Tab(N_("Announcements"), "courses.announcements", "CourseAnnouncementsPage"),
     "gradebook": _Tab(N_("Gradebook"), "gradebook.page", "GradebookPage", lambda course: course.teaches),
     "attendance": _Tab(
-        N_("Attendance"),
-        "attendance.overview",
-        "AttendancePage",
-        lambda course: course.is_staff,
-        LessonChange,
+        N_("Attendance"), "attendance.overview", "AttendancePage", lambda course: course.is_staff
     ),
     "report_cards": _Tab(
         N_("Report cards"), "report_cards.class_page", "ReportCardsPage", lambda course: course.is_staff
@@ -79,13 +72,13 @@ SHORT_HEIGHT = 600
 """In a window of fewer pixels, the title moves to the top bar and the buttons move beside the tabs."""
 
 
-def list_tabs(session: Session, course: CourseRow, *, has_report_cards: bool) -> list[str]:
+def list_tabs(course: CourseRow, *, has_report_cards: bool) -> list[str]:
     """Return the keys of the `TABS` that the user sees in a course."""
     if course.is_class_page:
         names = list(CLASS_TABS)
     else:
         names = [name for name in TABS if name != "report_cards" or has_report_cards]
-    return [name for name in names if TABS[name].is_visible(course) and session.supports(TABS[name].requires)]
+    return [name for name in names if TABS[name].is_visible(course)]
 
 
 class CoursePage(Page):
@@ -246,7 +239,7 @@ class CoursePage(Page):
         for widget in (self._preview, self._more):
             widget.setVisible(course.is_staff and is_course)
         self._ask.setVisible(self.session.person.role == Role.STUDENT and is_course and not course.archived)
-        visible_tabs = list_tabs(self.session, course, has_report_cards=header.has_report_cards)
+        visible_tabs = list_tabs(course, has_report_cards=header.has_report_cards)
         for index, (name, tab) in enumerate(TABS.items()):
             self.tabs.setTabVisible(index, name in visible_tabs)
             unread = header.unread_announcements if name == "announcements" else 0

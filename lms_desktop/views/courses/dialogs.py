@@ -101,7 +101,6 @@ class CourseDialog(FormDialog):
             form_field(_("&Description"), self.description),
             self.language,
         )
-        self.language.setVisible(self.session.supports_locales)
         self._year_choices: dict[str, tuple[int, ...]] = {}
         self.years = DropDown("course_dialog.years", _("School year"))
         self._years_field = form_field(_("School &year"), self.years)

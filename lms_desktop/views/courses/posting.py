@@ -18,7 +18,6 @@ from lms_desktop.client.courses.course import (
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
@@ -54,7 +53,6 @@ class PostedItem(NamedTuple):
     item: int
     title: str
     due: int | None = None
-    is_quiz: bool = False
 
 
 class _CourseChoice(QWidget):
@@ -62,9 +60,7 @@ class _CourseChoice(QWidget):
 
     changed = Signal()
 
-    def __init__(
-        self, name: str, row: CourseRow, zone: str, due: Callable[[], int] | None, *, can_schedule: bool
-    ) -> None:
+    def __init__(self, name: str, row: CourseRow, zone: str, due: Callable[[], int] | None) -> None:
         super().__init__()
         self.course = row.course
         details = ", ".join(filter(None, (row.content.code, row.year_name)))
@@ -85,7 +81,6 @@ class _CourseChoice(QWidget):
         dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(INDENT, 0, 0, 0)))
         self.setLayout(vbox(self.box, dates, self.outcome, gap=2))
         due_row.setVisible(due is not None)
-        self.publish.setVisible(can_schedule)
         dates.hide()
         self.box.toggled.connect(dates.setVisible)
         self.box.clicked.connect(self._suggest_due_date)
@@ -162,15 +157,12 @@ class OtherCoursesField(QWidget):
         context: PageContext,
         course: int,
         due: Callable[[], int] | None = None,
-        *,
-        is_quiz: bool = False,
     ) -> None:
         super().__init__()
         self.setObjectName(f"{prefix}.courses")
         self._context = context
         self._course = course
         self._due = due
-        self._can_schedule = not is_quiz or supports_quiz_drafts(context.session)
         self.choices: dict[int, _CourseChoice] = {}
         self._rows = vbox(gap=2)
         hints = [_("Each course gets its own copy. Later edits change the others only if you choose to.")]
@@ -191,9 +183,7 @@ class OtherCoursesField(QWidget):
         for row in courses:
             if row.is_staff and not row.is_class_page and row.course != self._course:
                 name = f"{self.objectName()}.{row.course}"
-                self.choices[row.course] = choice = _CourseChoice(
-                    name, row, self._context.zone, self._due, can_schedule=self._can_schedule
-                )
+                self.choices[row.course] = choice = _CourseChoice(name, row, self._context.zone, self._due)
                 choice.changed.connect(self.input_changed)
                 self._rows.addWidget(choice)
                 choice.show()
@@ -237,9 +227,7 @@ class PostDialog(Dialog):
         self._session = context.session
         self._item = item
         due = item.due
-        self._field = OtherCoursesField(
-            "post", context, item.course, None if due is None else lambda: due, is_quiz=item.is_quiz
-        )
+        self._field = OtherCoursesField("post", context, item.course, None if due is None else lambda: due)
         self.add(self._field)
         self.on_submit = self._post
         self.tasks.start(self._load(targets), on_error=self.show_error)

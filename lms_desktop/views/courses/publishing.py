@@ -239,7 +239,7 @@ class PublishDialog(FormDialog):
             return
         self._plan_id = plan_id
         self.on_submit = self._submit_if_current
-        FormAutosave(self, self.context, f"{self.course}/{plan_id}", earlier_name=key)
+        FormAutosave(self, self.context, f"{self.course}/{plan_id}")
 
     async def _submit_if_current(self) -> None:
         """Save the form, unless the item was drafted or published elsewhere while the form was open.

@@ -35,7 +35,7 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.courses.form_dialog import FormDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
-from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
+from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
@@ -522,7 +522,7 @@ class SubmissionListPage(StudentListPage):
             action.setVisible(course.is_staff)
         is_active = not (course.archived or submission_list.row.archived)
         expects_work = submission_list.row.content.expects_work
-        self._remind.setVisible(can_message_students(self.session) and is_active and expects_work)
+        self._remind.setVisible(is_active and expects_work)
         has_points = submission_list.row.content.points > 0
         self._zero.setVisible(self.kind.has_scripts and is_active and has_points)
         self._show_submission_list(submission_list)

@@ -11,7 +11,6 @@ from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.corrections import compare_copies
@@ -86,7 +85,7 @@ class CourseworkActions:
         hint = _("While it is closed, only students with an extension can submit.")
         if (row.content.expects_work or row.closed) and row.content.kind.can_close:
             self._add(menu, "close", text, hint, partial(self._close, row))
-        if not row.archived and (not is_quiz or supports_quiz_drafts(self._session)):
+        if not row.archived:
             hint = (
                 _("Turns it back into a draft whose questions you can edit, until the first attempt starts.")
                 if is_quiz

@@ -154,9 +154,7 @@ class CourseworkEditor(QWidget):
         self._build_bar()
         self.details = DetailsForm(self, self.context, work, data.scheme)
         self.audience = AudienceForm(self.context, work, data.audience)
-        self._courses = OtherCoursesField(
-            "coursework", self.context, work.course, self.details.due.timestamp, is_quiz=work.is_quiz
-        )
+        self._courses = OtherCoursesField("coursework", self.context, work.course, self.details.due.timestamp)
         self._courses.set_courses(data.courses)
         tabs.fill_scrolling(Tab.DETAILS, self.details)
         tabs.currentChanged.connect(self.update_bar)
@@ -357,7 +355,7 @@ class CourseworkEditor(QWidget):
         if targets:
             post_to_courses(
                 self.context,
-                PostedItem(work.course, work.plan_id, content.title, content.due, work.is_quiz),
+                PostedItem(work.course, work.plan_id, content.title, content.due),
                 targets,
             )
 

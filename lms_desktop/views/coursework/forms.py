@@ -16,7 +16,6 @@ from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.coursework.on_paper import format_readable_warning
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import (
@@ -99,7 +98,6 @@ class DetailsForm(QWidget):
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
         self._availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
-        self._supports_availability = True
         side = vbox(due, self._availability, self.due_notice, grading, *self._graded_fields, None, gap=12)
         columns = hbox(task, side, gap=24)
         columns.setStretch(0, 3)
@@ -118,7 +116,7 @@ class DetailsForm(QWidget):
         and closing dates are hidden unless one is already set.
         """
         has_dates = self.opens.enabled.isChecked() or self.closes.enabled.isChecked()
-        self._availability.setVisible(self._supports_availability and (expects_work or has_dates))
+        self._availability.setVisible(expects_work or has_dates)
         self.due_notice.set_past_warning(
             _("This due date is in the past. New submissions will be marked late.")
             if expects_work
@@ -209,8 +207,15 @@ class SubmissionForm(QWidget):
         self.setObjectName("coursework.settings")
         old = work.content
         self._type = DropDown("coursework.submission_type", _("Students submit"))
-        self._type.addItems([_("Files"), _("A typed answer"), _("A Python program")])
-        self._type.addItems([_("On paper"), _("Nothing (reading or an activity in class)")])
+        self._type.addItems(
+            [
+                _("Files"),
+                _("A typed answer"),
+                _("A Python program"),
+                _("On paper"),
+                _("Nothing (reading or an activity in class)"),
+            ]
+        )
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self._paper_note = label(
             _(
@@ -221,7 +226,6 @@ class SubmissionForm(QWidget):
             wrap=True,
         )
         self._paper_note.hide()
-        self._supports_partners = True
         self._partners = named(QCheckBox(_("Allow partners")), "coursework.partners", _("Allow partners"))
         self._partners.setToolTip(
             _("One student submits and names classmates. You confirm them as you grade.")
@@ -229,7 +233,6 @@ class SubmissionForm(QWidget):
         self._partners.setChecked(old.allows_partners)
         choice = hbox(form_field(_("Students submit"), self._type), None)
         self.setLayout(vbox(choice, self._files, self._partners, self._paper_note, gap=12))
-        set_visible(self._partners, self._supports_partners)
         self._type.currentIndexChanged.connect(self._on_type_changed)
         self._type.activated.connect(self._suggest_files)
         self._type.activated.connect(self.type_chosen)
@@ -249,7 +252,7 @@ class SubmissionForm(QWidget):
 
     def _on_type_changed(self) -> None:
         self._files.setVisible(self.submission_type.kind.takes_files)
-        set_visible(self._partners, self._supports_partners and self.submission_type.kind.can_have_partners)
+        set_visible(self._partners, self.submission_type.kind.can_have_partners)
         self._paper_note.setVisible(self.submission_type is SubmissionType.PAPER)
         self._show_examples()
         self.type_changed.emit()
@@ -340,7 +343,6 @@ class QuizSettingsForm(SettingsFields):
         column.insertWidget(0, medium)
         column.addWidget(self._notice)
         medium.stackUnder(self.limits)  # `tab_order` follows the order of children
-        medium.setVisible(True)
         if self._is_published:
             for field in (self._medium, *(self.flags[name] for name in FIXED_SETTINGS)):
                 field.setEnabled(False)
@@ -424,7 +426,7 @@ class AudienceForm(QWidget):
         self.setLayout(
             vbox(label(_("Assign to"), "section"), 4, everyone, self._selected, picker, timing, gap=4)
         )
-        timing.setVisible(work.row is None and (not work.is_quiz or supports_quiz_drafts(context.session)))
+        timing.setVisible(work.row is None)
         picker.hide()
         self._selected.toggled.connect(picker.setVisible)
         (self._selected if audience.selected_only else everyone).setChecked(True)

@@ -15,7 +15,6 @@ from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.grading.regrade_requests import describe_window
 from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.release_keys import update_needed_hint
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
@@ -78,7 +77,6 @@ class ReleaseDialog(Dialog):
         self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
         self.add(_script_banner(preview))
-        self.add(Banner(update_needed_hint() if preview.needs_update else "", "warning"))
         self.add(self.table, actions)
         # Tell the user if this kind of work accepts regrade requests by default.
         if any(line.row.kind.regrade_days for line in preview.lines):

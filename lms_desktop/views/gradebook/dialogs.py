@@ -35,9 +35,6 @@ from lms_desktop.client.gradebook.settings import delete_manual_column, save_man
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
-from lms_desktop.client.release_keys import (
-    describe_skipped,
-)
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
@@ -227,14 +224,11 @@ class ColumnReleaseDialog(Dialog):
         self.table.viewport().update()
 
     async def _release(self) -> None:
-        count, skipped = await release_manual_grades(
+        count = await release_manual_grades(
             self._session, course=self._course, item=self._item.id, students=self._selected
         )
         text = ngettext("{n} grade released", "{n} grades released", count).format(n=count)
-        if skipped:
-            self.messages.warning(text, hint=describe_skipped(skipped))
-        else:
-            self.messages.success(text)
+        self.messages.success(text)
 
 
 async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:

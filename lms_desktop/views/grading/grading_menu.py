@@ -13,7 +13,6 @@ from lms_desktop.i18n import _
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
-from lms_desktop.views.messages.new_message import can_message_students
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import menu_button
 from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, choose_save_path
@@ -59,7 +58,6 @@ class GradingMenu:
 
     def update_student_actions(self, shown: GradingList) -> None:
         """Disable the actions on the selected student while names are hidden, since they reveal the name."""
-        self.message_action.setVisible(can_message_students(self._page.session))
         for action in (self.message_action, self.release_action):
             action.setEnabled(bool(shown.rows) and not shown.hidden_names)
 

@@ -339,7 +339,7 @@ class GradingPage(Page):
         )
         self._grading_list = grading_list
         self.form.set_grading_list(grading_list)
-        self.form.versions.configure(is_quiz=grading_list.row.quiz is not None, can_decline=True)
+        self.form.versions.configure(is_quiz=grading_list.row.quiz is not None)
         self._code_actions.set_grading_list(grading_list)
         self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)
@@ -441,7 +441,7 @@ class GradingPage(Page):
 
     def _choose_version(self, submission: int | None) -> None:
         if self._row is not None:
-            self._row = choose_version(self.session, self._row, submission)
+            self._row = choose_version(self._row, submission)
             self.form.change_version(self._row)
             self._show_version(_default_version(self._row))
             self._save_form()

@@ -265,7 +265,6 @@ class RubricForm(QWidget):
     def _can_keep_shares(self, edited: Rubric) -> bool:
         rows = self._grading_list.rows if self._grading_list else ()
         has_scores = any(row.latest_grade and row.latest_grade.scores for row in rows)
-        kept = inherit_scales(edited, self._base, self._maximum, keep_shares=True)
         return has_scores and is_reweighted(edited, self._base)
 
     def _keeps_shares(self, edited: Rubric) -> bool:

@@ -33,7 +33,6 @@ class VersionPicker(QWidget):
         self._kept: int | None = None
         self._is_stale_zero = False
         self._is_quiz = False
-        self._can_decline = False
         self._list = DropDown("grading.version", _("Version"))
         self._list.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToContents)
         self._list.activated.connect(self._on_activated)
@@ -44,16 +43,14 @@ class VersionPicker(QWidget):
         self.setLayout(vbox(self._notice, choices, gap=6))
         self.hide()
 
-    def configure(self, *, is_quiz: bool, can_decline: bool) -> None:
+    def configure(self, *, is_quiz: bool) -> None:
         """Set which choices the picker offers.
 
         Args:
             is_quiz: Versions can be opened but not chosen, because the quiz's settings decide which attempt
                 counts.
-            can_decline: The grader may keep the graded version when a newer one has arrived.
         """
         self._is_quiz = is_quiz
-        self._can_decline = can_decline
 
     def show_grade(self, row: GradingRow, grade: GradeContent) -> None:
         """List a student's versions, and mark the one for which `grade` would be saved."""
@@ -140,9 +137,9 @@ class VersionPicker(QWidget):
             keep = "" if self._is_quiz else _("&Keep the zero")
         elif offered is not None:
             notice = _describe_choice(row, offered)
-            if is_undecided and self._can_decline and counted is not None:
+            if is_undecided and counted is not None:
                 keep = _("&Keep version {number}").format(number=counted.number)
-            elif is_undecided and self._can_decline:
+            elif is_undecided:
                 keep = _("&Keep the grade")
         self._notice.set_message(notice, "warning")
         relabel(self._keep, keep)

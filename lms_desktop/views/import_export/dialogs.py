@@ -16,7 +16,6 @@ from lms_desktop.client.import_export.importer import (
     CourseImport,
     ImportExportReport,
     ImportOptions,
-    require_lesson_support,
 )
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.submissions.temp_files import create_temp_folder
@@ -191,7 +190,6 @@ class CourseImportDialog(_CourseFileDialog):
         are_lessons = choices.kind is ChoiceKind.LESSONS
         if are_lessons:
             self.set_title(_("Import lessons"))
-            await require_lesson_support(self.session)
         reading = _("Checking answers, formulas and licences ...") if are_lessons else self.status.text()
         self._choice_kind = choices.kind
         self._choice = asyncio.get_running_loop().create_future()

@@ -10,7 +10,6 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import sending
 from lms_desktop.client.messages.sending import Addressee, SendReport
-from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -23,13 +22,8 @@ from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 MAX_REJECTIONS_SHOWN = 5
 
 
-def can_message_students(session: Session) -> bool:
-    """Return whether the school's rules version lets staff start a thread."""
-    return True
-
-
 class NewMessageDialog(Dialog):
-    """Starts a private thread with each chosen student. Offer it only if `can_message_students`.
+    """Starts a private thread with each chosen student.
 
     Args:
         course: If None, the user chooses among the courses that they teach.

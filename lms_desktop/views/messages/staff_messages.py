@@ -10,7 +10,7 @@ from lms_desktop.client.messages.threads import MessageThread, ThreadSummary
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
+from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.messages.thread_view import (
     ThreadPage,
     format_title,
@@ -112,8 +112,6 @@ class StaffMessagesPage(ThreadPage, ViewStateMixin):
         split = self.create_splitter(left, INITIAL_WIDTHS, MIN_WIDTHS)
         content = QWidget()
         new = button(_("&New message ..."), "staff_questions.new", icon_name="plus", on_click=self._compose)
-        if not can_message_students(self.session):
-            new.hide()
         head = hbox(vbox(label(_("Messages"), "display"), self._count_label, gap=2), None, self.save, new)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
         self.thread_view.setMinimumHeight(MIN_THREAD_HEIGHT)

@@ -14,7 +14,7 @@ from lms_desktop.client.audit.retention import load_overdue_leavers, load_retent
 from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts, titles_by_member
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people as api
-from lms_desktop.client.people.access import needs_invitation, resets_revoke
+from lms_desktop.client.people.access import needs_invitation
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.importer import open_roster
 from lms_desktop.client.session import Role
@@ -386,7 +386,7 @@ class EditPersonDialog(Dialog):
             )
         if role != person.role:
             await api.set_role(self._session, person=person.person, role=role)
-            if person.role is Role.STUDENT and resets_revoke(self._session):  # Promotion revokes the keys.
+            if person.role is Role.STUDENT:  # Promotion revokes the keys.
                 promoted = replace(person, name=name, username=username, role=role)
                 show_invitations(self._context, (await api.reinvite(self._session, person=promoted),))
         self._on_done()

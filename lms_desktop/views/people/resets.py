@@ -104,17 +104,10 @@ class ResetPassphrasesDialog(Dialog):
             return _(
                 "Each selected person gets a new invitation. Their previous invitation will stop working."
             )
-        if access.resets_revoke(self._context.session):
-            effect = _(
-                "The old passphrase and any unused invitation stop working, and they are signed out "
-                "everywhere. They sign in with a new invitation, which you print next."
-            )
-        else:
-            effect = _(
-                "Some of the school's computers need an update, so the old passphrase keeps working until "
-                "the new invitation is used. If it was stolen, have the invitation used now, or have the "
-                "account deactivated."
-            )
+        effect = _(
+            "The old passphrase and any unused invitation stop working, and they are signed out "
+            "everywhere. They sign in with a new invitation, which you print next."
+        )
         earlier_work = _("Their earlier work opens again once an instructor of each course has restored it.")
         unsent = _("Unsent messages, forms and files that are only on one computer need the old passphrase.")
         return f"{effect}\n\n{earlier_work} {unsent}"

@@ -24,7 +24,6 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.changes import set_archived
-from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan_items import ItemKind
@@ -148,11 +147,7 @@ class PlanActions:
             ).open()
         if self._plan.course.is_staff and not (item.is_heading or item.solves):
             posted = PostedItem(
-                self._course,
-                item.plan_id,
-                item.title,
-                item.due if item.is_coursework else None,
-                item.kind is ItemKind.QUIZ,
+                self._course, item.plan_id, item.title, item.due if item.is_coursework else None
             )
             actions[_("Post to &other courses ...")] = lambda: post_to_courses(context, posted)
         if self._plan.can_edit and item.plan_id in self._plan.linked and not item.solves:
@@ -180,18 +175,14 @@ class PlanActions:
         )
         return {text: self._start(action, targets) for text, action, targets in commands if targets}
 
-    def _has_drafts(self, item: PlanItem) -> bool:
-        """Return whether the school can schedule and unpublish this kind of item."""
-        return item.kind is not ItemKind.QUIZ or supports_quiz_drafts(self._session)
-
     def _schedulable(self, items: Sequence[PlanItem]) -> list[PlanItem]:
-        if not any(map(self._has_drafts, _publishable(items))):
+        if not _publishable(items):
             return []
         return [item for item in items if item.draft]
 
     def _unpublishable(self, items: Sequence[PlanItem]) -> list[PlanItem]:
         published = _published(items)
-        if not any(map(self._has_drafts, published)):
+        if not published:
             return []
         return published + [item for item in items if item.scheduled_at is not None]
 
@@ -214,8 +205,6 @@ class PlanActions:
             note = _("Students will see them at once.")
             if any(item.scheduled_at for item in todo):
                 note += " " + _("This includes items that are scheduled for later.")
-            if has_quiz and not supports_quiz_drafts(session):
-                note += " " + _("Quizzes cannot be unpublished.")
             self._confirm(
                 todo,
                 ngettext("Publish {n} item?", "Publish {n} items?", len(todo)),

@@ -41,10 +41,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction, describe_error
 
 FORM_NAME = "page_dialog"
-"""The form's object name, under which its autosaves are stored.
-
-It must stay as in release 0.1.0, so that the editor can restore what was typed in that release.
-"""
+"""The form's object name, under which its autosaves are stored."""
 OPTIONS_WIDTH = 280  # pixels
 
 StoredPage = MaterialRow | Draft[Material]
@@ -121,7 +118,6 @@ class PageEditor(Page):
             self._form,
             self.context,
             key if self._is_new else f"{self.course_id}/{self._route.item}",
-            earlier_name="" if self._is_new else key,
             loading=self.tasks.running,
         )
 

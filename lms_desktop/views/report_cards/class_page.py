@@ -12,9 +12,6 @@ from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name, summarize_names
-from lms_desktop.client.release_keys import (
-    describe_skipped,
-)
 from lms_desktop.client.report_cards import class_cards, class_files, signing
 from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.class_cards import (
@@ -412,16 +409,11 @@ class ReportCardsPage(Page):
         self._sign(lines, prompt, finish)
 
     def _release(self, lines: Sequence[CardLine]) -> None:
-        sheet = self.sheet
-
         async def finish(signed: signing.SignedCards) -> None:
-            unreleased = await signing.release_cards(self.session, sheet, signed)
-            n = len(signed.cards) - len(unreleased)
+            await signing.release_cards(self.session, signed)
+            n = len(signed.cards)
             text = ngettext("{n} report card released", "{n} report cards released", n).format(n=n)
-            if unreleased:
-                self.messages.warning(text, hint=describe_skipped(unreleased))
-            else:
-                self.messages.success(text)
+            self.messages.success(text)
 
         prompt = ConfirmPrompt(
             ngettext("Release {n} report card", "Release {n} report cards", len(lines)),

@@ -162,7 +162,6 @@ class FormAutosave(QObject):
         context: The signed-in user's context.
         name: Identifies what is edited, so that an autosave never appears in the form of something else.
         only: The fields to save; by default all but passwords, keys and search boxes.
-        earlier_name: The `name` that an earlier release used. An autosave with that name is taken over.
         loading: The tasks that are still filling in choices. A dialog's own tasks are found automatically.
     """
 
@@ -176,14 +175,12 @@ class FormAutosave(QObject):
         name: str,
         *,
         only: Sequence[QWidget] = (),
-        earlier_name: str = "",
         loading: Sequence[asyncio.Task[Any]] = (),
     ) -> None:
         super().__init__(form)
         self._form = form
         self._context = context
         self._name = f"form/{form.objectName()}/{name}"
-        self._earlier_name = earlier_name and f"form/{form.objectName()}/{earlier_name}"
         custom = [child for child in form.findChildren(QWidget) if _accessor_for(child) is _CUSTOM_ACCESSOR]
         self._fields: dict[str, tuple[Any, _FieldAccessor]] = {
             field.objectName(): (field, accessor)
@@ -271,19 +268,9 @@ class FormAutosave(QObject):
             name: text for name, text in self._texts().items() if text != self._initial[name]
         }
 
-    async def _read(self) -> SavedForm | None:
-        autosaves = self._context.session.local_autosaves
-        autosave = await autosaves.load(self._name, SavedForm)
-        if autosave is None and self._earlier_name:
-            autosave = await autosaves.load(self._earlier_name, SavedForm)
-            if autosave is not None:
-                await autosaves.save(self._name, autosave)
-                await autosaves.delete(self._earlier_name)
-        return autosave
-
     async def _load(self, loading: Sequence[asyncio.Task[Any]], list_sizes: dict[str, int]) -> None:
         try:
-            autosave = await self._read()
+            autosave = await self._context.session.local_autosaves.load(self._name, SavedForm)
         except FileWriteError:
             self._is_unreadable = True
             raise

@@ -30,7 +30,6 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     named,
-    set_visible,
     shortcut,
     vbox,
     wrap_layout,
@@ -81,7 +80,6 @@ class SchoolSettingsPage(Page):
         zone_hint = _("Existing due dates do not move. They are shown in the new time zone.")
         scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
         self.language = LocaleField("school.locale", "", hint=scope)
-        set_visible(self.language, self.session.supports_locales)
         self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
         terms = self._dialog_button(_("School calen&dar ..."), "settings.terms", self._edit_terms)
         access = self._dialog_button(_("&Access settings ..."), "settings.access", self._edit_access)
@@ -141,26 +139,22 @@ class SchoolSettingsPage(Page):
         ]
 
     def _build_keep_codes_field(self) -> QWidget:
-        session = self.session
         text = _("Students &keep their invitation as their passphrase")
         self._keep_codes = check_box("school.keep_codes", text)
         risk = _(
             "Anyone who prints or finds an invitation could then read that student's work and sign as them. "
             "This applies to invitations used from now on, and changes no existing passphrase."
         )
-        field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
-        return field
+        return wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
 
     def _build_idle_fields(self) -> QWidget:
-        session = self.session
         students = _("Lock idle students")
         staff = _("Lock idle staff")
         self._student_idle = DropDown("school.student_idle", students)
         self._staff_idle = DropDown("school.staff_idle", staff)
-        fields = wrap_layout(
+        return wrap_layout(
             hbox(form_field(students, self._student_idle), form_field(staff, self._staff_idle))
         )
-        return fields
 
     def _update_preview(self) -> None:
         self.preview.set_text(self.safety_message.toPlainText().strip() or _(DEFAULT_SAFETY_MESSAGE))

@@ -55,7 +55,7 @@ async def load_commands(parent: QWidget, context: PageContext) -> list[PaletteIt
     for course in await list_courses(session):
         if course.is_listed and (course.teaches or course.is_student):
             header = await load_course_header(session, course.course)
-            tabs = list_tabs(session, course, has_report_cards=header.has_report_cards)
+            tabs = list_tabs(course, has_report_cards=header.has_report_cards)
             items += _course_pages(context, course, tabs)
     return [*items, *_actions(parent, context), *_page_features(session.person.role)]
 

@@ -134,7 +134,7 @@ class SettingsPage(Page):
                 self._idle_note,
                 self._unlock_hint,
                 hbox(self.pin, None),
-                *(hbox(action, None) for action in self._build_passphrase_buttons()),
+                hbox(self._build_passphrase_button(), None),
                 hbox(self._recover, None),
                 gap=12,
             ),
@@ -150,7 +150,7 @@ class SettingsPage(Page):
                 gap=8,
             ),
             Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
-            *self._build_report_cards(),
+            self._build_report_cards(),
             self._build_data_card(),
             Card(
                 label(_("This computer"), "section"),
@@ -182,24 +182,23 @@ class SettingsPage(Page):
         more.toggled.connect(others.setVisible)
         return [appearance, hbox(more, None), others]
 
-    def _build_passphrase_buttons(self) -> list[QWidget]:
-        change = button(
+    def _build_passphrase_button(self) -> QWidget:
+        return button(
             _("Change passphrase ..."),
             "settings.change_passphrase",
             icon_name="edit",
             on_click=lambda: ChangePassphraseDialog(self, self.context).open(),
         )
-        return [change]
 
     def _open_recovery(self) -> None:
         RecoverAutosavesDialog(self, self.context, has_abandoned_work=self._has_abandoned_work).open()
 
-    def _build_report_cards(self) -> list[Card]:
+    def _build_report_cards(self) -> Card:
         check = button(
             _("Check a report card ..."), "settings.check_card", icon_name="shield", on_click=self._check_card
         )
         hint = label(_("Confirms that a PDF or a paper copy comes from this school."), "small", wrap=True)
-        return [Card(label(_("Report cards"), "section"), hint, hbox(check, None), gap=8)]
+        return Card(label(_("Report cards"), "section"), hint, hbox(check, None), gap=8)
 
     def _build_data_card(self) -> Card:
         role = self.session.person.role

@@ -24,7 +24,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.attendance.grid import MARK_TONES
 from lms_desktop.views.attendance.routes import lesson_route, lesson_title
-from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
+from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.messages.staff_messages import status_badge
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -91,7 +91,7 @@ class StudentPage(Page):
         self._name.set_full_text(profile.person.name)
         self._subtitle.setText(self._describe_account(profile))
         is_current = profile.person.active and any(standing.is_current for standing in profile.standings)
-        set_visible(self._message, is_current and can_message_students(self.session))
+        set_visible(self._message, is_current)
         set_visible(self._side, bool(profile.standings or profile.unreadable))
         shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
         clear_layout(self._courses)

@@ -230,7 +230,6 @@ class TutorChatPage(Page):
         self._check_button.setToolTip(
             _("Type or attach a calculation or a solved equation, one step per line.")
         )
-        set_visible(self._check_button, True)
         self._instructor_button = button(
             _("Ask the &instructor"),
             "ask.instructor",

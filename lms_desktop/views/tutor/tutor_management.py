@@ -165,7 +165,6 @@ class TutorManagementPage(Page):
         for widget in (self._chat_button, self._trial_button):
             widget.setVisible(course.is_staff)  # teaching assistants only read their group's conversations
         self.tabs.setTabVisible(1, course.is_staff)
-        self.tabs.setTabVisible(self.tabs.indexOf(self.skills), True)
         self.show_settings(await settings_api.list_settings(self.session, course=self._course))
         conversations = await conversations_api.list_course_conversations(self.session, course=self._course)
         self.conversations.show_conversations(course.content.title, conversations)

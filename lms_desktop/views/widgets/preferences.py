@@ -71,8 +71,7 @@ class Preferences:
 
     def shows_notifications(self, person_id: int) -> bool:
         """Return whether a person wants desktop notifications while the window is in the background."""
-        default = self._store.value("notifies", "yes")  # Version 0.2.0 had one value for everyone.
-        return str(self._store.value(f"notifications/{person_id}", default)) != "no"
+        return str(self._store.value(f"notifications/{person_id}", "yes")) != "no"
 
     def set_shows_notifications(self, person_id: int, value: bool) -> None:
         self._store.setValue(f"notifications/{person_id}", "yes" if value else "no")

@@ -62,9 +62,6 @@ class FakeSession:
             "list_own_rejections": [],
         }[query.__name__]
 
-    def supports(self, _feature: object) -> bool:
-        return True
-
     async def uncommitted_ids(self) -> set[int]:
         return set()
 

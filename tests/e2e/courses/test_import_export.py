@@ -1,18 +1,15 @@
 """Importing and exporting whole courses on real nodes."""
 
 import asyncio
-import dataclasses
 import tempfile
 import zipfile
 from functools import partial
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from lms_desktop.assessment.items import PracticeHint
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import list_drafts
@@ -35,7 +32,6 @@ from lms_desktop.import_export.courses.model import MODEL_FILE, Kind
 from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.materials import list_materials
-from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
@@ -263,22 +259,6 @@ def test_a_topic_survives_an_export(classroom: Classroom, tmp_path: Path) -> Non
     asyncio.run(scenario())
 
 
-def test_a_topic_becomes_a_page_until_the_school_is_updated(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        omar = classroom.instructor
-        export = await read(forum_export(tmp_path))
-        with patch.object(omar, "rules_version", 1):
-            importer = CourseImport(omar, classroom.course, export)
-            row = (await importer.preview()).rows[-1]
-            await importer.run(ImportOptions())
-        assert row.cells == ("Debate", "Page")
-        assert "every computer to be updated. Settings left out: grading." in " ".join(row.notes)
-        page = (await load_plan(omar, classroom.course)).items[-1]
-        assert (page.title, page.kind) == ("Debate", ItemKind.PAGE)
-
-    asyncio.run(scenario())
-
-
 def test_work_for_selected_students_is_exported_without_them(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         omar, course, path = classroom.instructor, classroom.course, tmp_path / "out.imscc"
@@ -323,28 +303,6 @@ def test_importing_again_respects_what_changed_in_between(classroom: Classroom, 
         await job.run(options := await job.previous_options())
         await bank.load()
         assert (len(bank.items), options.as_drafts) == (4, True)
-
-    asyncio.run(scenario())
-
-
-def test_importing_again_recognises_questions_that_were_stored_without_hints(
-    classroom: Classroom, mbz: Path
-) -> None:
-    """As 0.1.0 stored them, and as this release does until every computer is updated."""
-
-    async def scenario() -> None:
-        omar = classroom.instructor
-        course = await import_new(omar, mbz)
-        source = await read(mbz)
-        questions = tuple(
-            replace(each, item=each.item and replace(each.item, hints=(PracticeHint("Think."),)))
-            for each in source.model.questions
-        )
-        with_hints = dataclasses.replace(source, model=replace(source.model, questions=questions))
-        await CourseImport(omar, course, with_hints).run(ImportOptions())
-        bank = ItemBank(omar, course)
-        await bank.load()
-        assert len(bank.items) == 4
 
     asyncio.run(scenario())
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -329,17 +328,6 @@ def test_other_kinds_of_item_are_corrected(omar: Teacher, content: Any, fields: 
         copies = [await omar.post("8B"), await omar.post("8C", as_draft=True)]
         await omar.correct(omar.home, omar.edit(omar.home, **fields))
         assert [(await omar.state(number)).content for number in copies] == [replace(content, **fields)] * 2
-
-    asyncio.run(scenario())
-
-
-def test_under_rules_version_1_posting_works_and_links_nothing(omar: Teacher) -> None:
-    async def scenario() -> None:
-        await omar.publish(PAGE)
-        with patch.object(omar.session, "rules_version", 1):
-            other = await omar.post("8B")
-            assert (await omar.state(other)).content == PAGE
-            assert await load_linked_item(omar.session, omar.home, ITEM) is None
 
     asyncio.run(scenario())
 

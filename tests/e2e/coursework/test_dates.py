@@ -2,7 +2,6 @@
 
 import asyncio
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -117,10 +116,7 @@ def test_draft_with_dates_out_of_order_cannot_be_scheduled(classroom: Classroom)
     asyncio.run(scenario())
 
 
-@pytest.mark.parametrize("is_updated", [True, False])
-def test_import_shifts_every_date_or_reports_it(
-    classroom: Classroom, tmp_path: Path, is_updated: bool
-) -> None:
+def test_import_shifts_every_date_or_reports_it(classroom: Classroom, tmp_path: Path) -> None:
     backup = MoodleBackup()
     backup.section("Week 1")
     backup.add("assign", "Report", allowsubmissionsfromdate=DUE_S - 60, duedate=DUE_S, cutoffdate=DUE_S + 60)
@@ -129,11 +125,9 @@ def test_import_shifts_every_date_or_reports_it(
         staff = classroom.instructor
         (tmp_path / "unpacked").mkdir()
         export = await read_course(pack(tmp_path / "course.mbz", backup.finish()), tmp_path / "unpacked")
-        with patch.object(staff, "rules_version", 2 if is_updated else 1):
-            report = await CourseImport(staff, classroom.course, export).run(ImportOptions(days=400))
+        await CourseImport(staff, classroom.course, export).run(ImportOptions(days=400))
         due = shift_by_days(DUE_S * 1000, 400, staff.zone)[0]
-        expected = (due - MINUTE, due, due + MINUTE) if is_updated else (None, due, None)
+        expected = (due - MINUTE, due, due + MINUTE)
         assert (await dates_in(staff, classroom.course))["Report"] == expected
-        assert ("closing dates were left out" in str(report.rows)) != is_updated
 
     asyncio.run(scenario())

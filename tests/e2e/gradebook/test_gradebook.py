@@ -131,7 +131,7 @@ def test_records_follow_a_first_sign_in_a_key_reset_a_copy_and_an_erasure(classr
             classroom, GradingScheme(rules=(GradeItemRule(classroom.assignment, None), GradeItemRule(item)))
         )
         await paste(classroom, "6\t65\n7", column=1)
-        assert await editing.release_manual_grades(instructor, course=classroom.course, item=item) == (2, [])
+        assert await editing.release_manual_grades(instructor, course=classroom.course, item=item) == 2
         al = await school.first_sign_in(school.nodes[0], invitation)
         await Rewrapper(instructor).run()
         for column, expected in ((item, 6000), (0, 6500)):

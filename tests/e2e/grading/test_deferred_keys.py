@@ -10,7 +10,6 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.errors import DeferredKeyError
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.gradebook.editing import release_manual_grades
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -167,16 +166,3 @@ async def test_she_can_first_sign_in_after_a_backup_is_restored(
         student = await school.first_sign_in(node, zuri.invitation)
         await Rewrapper(await sign_in(school, "omar", node)).run()
         assert await her_total(classroom, student) == 8000
-
-
-@async_test
-async def test_rules_version_2_names_those_whom_it_skips(classroom: Classroom, zuri: InvitedStudent) -> None:
-    staff = classroom.instructor
-    await save_record(
-        staff, FinalOverride(9000), course=classroom.course, student=zuri.id, slot=FINAL_OVERRIDE
-    )
-    staff.rules_version = 2
-    assert await release_manual_grades(staff, course=classroom.course, item=FINAL_OVERRIDE) == (
-        0,
-        ["Zuri Zulu"],
-    )

@@ -130,12 +130,14 @@ def test_records_restored_after_a_recovery_stay_hidden(classroom: Classroom) -> 
     asyncio.run(scenario())
 
 
-def test_staff_app_discloses_what_an_older_publication_left_hidden(classroom: Classroom) -> None:
+def test_staff_app_discloses_what_a_publication_with_a_wrong_secret_left_hidden(classroom: Classroom) -> None:
     async def scenario() -> None:
         staff, student, here = classroom.instructor, classroom.students[0], classroom.course
         number = await save_draft_with_records(classroom)
         (draft,) = await drafts.list_drafts(staff, course=here)
-        await staff.send(AssignmentPublish(here, TEST, DraftReference(number, draft.payload.nonce)), label="")
+        await staff.send(
+            AssignmentPublish(here, TEST, DraftReference(number, draft.payload.nonce, bytes(32))), label=""
+        )
         assert await load_rubric(student, course=here, assignment=number) is None
         await Rewrapper(staff).run()
         await assert_readable(student, here, number)

@@ -5,7 +5,6 @@ import csv
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
@@ -162,7 +161,7 @@ def test_raising_a_grade_after_a_late_upload_adds_no_deduction(
 def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -> None:
     async def choose(index: int) -> None:
         row = await load_row(room)
-        row = choose_version(room.instructor, row, row.versions[index].submission)
+        row = choose_version(row, row.versions[index].submission)
         await regrade(room.instructor, assignment=room.assignment, row=row, points=1800, feedback="")
 
     async def scenario() -> None:
@@ -200,23 +199,8 @@ def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tm
         await submit(room, tmp_path)
         assert await downloaded("undecided") == ["Version 2"]
         row = await load_row(room)
-        await save(room.instructor, choose_version(room.instructor, row, row.submission), 1800)
+        await save(room.instructor, choose_version(row, row.submission), 1800)
         assert await downloaded("declined") == ["Version 1"]
-
-    asyncio.run(scenario())
-
-
-def test_version_can_be_chosen_before_every_computer_is_updated(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        await submit(room, tmp_path)
-        await submit_late(room, tmp_path)
-        row = await load_row(room)
-        with patch.object(room.instructor, "rules_version", 1):
-            await save(
-                room.instructor, choose_version(room.instructor, row, row.versions[1].submission), 1800
-            )
-        assert await released_total(room) == 9000
-        assert (await load_row(room)).saved_choice.declined is None
 
     asyncio.run(scenario())
 
@@ -319,7 +303,7 @@ def test_zero_is_not_released_if_work_arrives_after_the_preview(room: Classroom,
         with pytest.raises(CommandRejectedError):
             await release_grades(room.instructor, preview=preview)
         row = await load_row(room)
-        await save(room.instructor, choose_version(room.instructor, row, row.submission), 0)
+        await save(room.instructor, choose_version(row, row.submission), 0)
         assert await released_total(room) == 0
 
     asyncio.run(scenario())

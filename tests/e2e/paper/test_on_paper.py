@@ -1,7 +1,6 @@
 """Quizzes on paper: who can read them, moving them to paper, and their copies."""
 
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -18,7 +17,6 @@ from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.import_export.exporter import export_course
-from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -27,7 +25,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_question
 from lms_desktop.school.courses.courses import Course
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
-from tests.support.course_imports import import_new, read
+from tests.support.course_imports import import_new
 from tests.support.paper_quizzes import PLAN_ID, find_test, publish_test
 from tests.support.polling import eventually
 
@@ -134,8 +132,3 @@ async def test_an_exported_quiz_is_on_paper_when_it_is_imported(classroom: Class
     plan = await load_plan(teacher, await import_new(teacher, path))
     (item,) = [item for item in plan.items if item.title == "Planets test"]
     assert item.summary.is_on_paper
-
-    with patch.object(teacher, "rules_version", 1):
-        course = (await create_course(teacher, Course("Old", "O", ""))).record_id
-        report = await CourseImport(teacher, course, await read(path)).run(ImportOptions())
-    assert any("It is taken on computers" in note for row in report.rows for note in row.notes)

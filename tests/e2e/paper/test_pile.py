@@ -135,7 +135,6 @@ async def test_later_scans_follow_a_spare_or_swapped_copy_and_question_an_absenc
     [
         BubbleReading((1,), needs_review=False),
         BubbleReading((), needs_review=True, is_blank=True),
-        pytest.param(BubbleReading((), needs_review=True), id="blank under rules version 2"),
     ],
 )
 @async_test

@@ -288,23 +288,6 @@ def test_week_posted_with_later_dates_schedules_its_quiz(classroom: Classroom) -
     asyncio.run(scenario())
 
 
-def test_school_that_cannot_schedule_quizzes_posts_a_later_one_as_a_draft(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft)
-        other = (await course.create_course(staff, Course("Science 8C", "8C", ""))).record_id
-        plan = await load_plan(staff, bank.course)
-        items = [await plan_item(staff, bank.course)]
-        with patch("lms_desktop.client.bulk_publishing.supports_quiz_drafts", return_value=False):
-            result = await bulk.post_items(staff, plan, items, other, 7, lambda done, total: None)
-        assert "Publish it there yourself" in dict(result.notes)[draft.title]
-        item = await plan_item(staff, other)
-        assert (item.record, item.scheduled_at) == (0, None)
-
-    asyncio.run(scenario())
-
-
 def test_deleting_a_scheduled_quiz_deletes_its_schedule_and_key(classroom: Classroom) -> None:
     async def scenario() -> None:
         staff = classroom.instructor

@@ -40,7 +40,7 @@ async def test_a_class_mean_is_kept_until_three_marks_change(classroom: Classroo
         if cards.state(first) is CardState.UNSIGNED:
             signed = await signing.sign_cards(omar, cards, [first])
             if is_released:
-                await signing.release_cards(omar, cards, signed)
+                await signing.release_cards(omar, signed)
         (subject,) = cards.card_text(first).subjects
         assert subject.marks is not None
         return format_mark(subject.marks.class_mean)

@@ -352,15 +352,3 @@ def test_a_rejected_result_is_reported_once(classroom: Classroom) -> None:
         assert await class_tallies(classroom.instructor, classroom.course) == {}
 
     asyncio.run(run())
-
-
-def test_a_school_on_the_first_rules_practises_without_a_record(classroom: Classroom) -> None:
-    async def run() -> None:
-        mia = classroom.students[0]
-        await publish_practice(classroom.instructor, classroom.course, skill_question("Half of 4?"))
-        with patch.object(mia, "rules_version", 1):
-            await practise(mia, classroom.course, "Warm-up", is_correct=False)
-        await send_results(mia)
-        assert await stored_rows(classroom) == []
-
-    asyncio.run(run())

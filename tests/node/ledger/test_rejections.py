@@ -6,7 +6,6 @@ from collections.abc import Callable
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop import wire
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.node.ledger.erasure import erased_command_ids
 from lms_desktop.node.snapshots.rows import dump_chunks, load_chunk, prepare_load
@@ -33,7 +32,7 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.grading.grades import GradeDraft, GradeFile
-from lms_desktop.school.machines.lifecycle import RulesUpgrade, starts_epoch
+from lms_desktop.school.machines.lifecycle import starts_epoch
 from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.appearance import AppearanceSet
@@ -64,9 +63,7 @@ from tests.school.world import (
     START,
     ZONE,
     Classroom,
-    World,
     fake_encrypted_item,
-    make_genesis,
     seed,
     signing_key_for,
 )
@@ -514,46 +511,6 @@ def test_erased_work_cannot_be_accepted(room: Room) -> None:
     accept = SubmissionAccept(room.assignment, record_id(rejected))
     assert room.send(room.staff, accept) == Outcome.WRITTEN_BEFORE_ERASURE
     assert room.undecided() == []
-
-
-@pytest.fixture
-def old_room(monkeypatch: pytest.MonkeyPatch) -> Room:
-    """A school on rules version 1."""
-    with monkeypatch.context() as patch:
-        patch.setattr(wire, "RULES_VERSION", 1)
-        genesis = make_genesis()
-    return Room(Classroom(World(genesis)))
-
-
-def test_rules_version_1_records_and_fences_nothing(old_room: Room) -> None:
-    room = old_room
-    room.erase()
-    room.accept(room.ann, room.work)
-    room.close()
-    assert room.deliver(room.sign(room.work)) == Outcome.ASSIGNMENT_CLOSED
-    assert len(room.versions()) == 1
-    assert room.own() == []
-
-
-@pytest.mark.parametrize("has_returned", [False, True])
-def test_waiting_work_of_a_leaver_who_was_erased_under_version_1_is_not_kept(
-    old_room: Room, has_returned: bool
-) -> None:
-    room = old_room
-    room.accept(ADMIN, PersonSetActive(room.ann, False))
-    room.erase()
-    if has_returned:  # The work may then be newer than the erasure.
-        room.accept(ADMIN, PersonSetActive(room.ann, True))
-        room.accept(ADMIN, PersonSetActive(room.ann, False))
-    room.accept(ADMIN, RulesUpgrade(2))
-    waiting = room.sign(room.work)
-    assert room.log.replica.ledger.keeps_rejected(waiting, room.log.timestamp) == has_returned
-    assert room.deliver(waiting)
-    assert bool(room.undecided()) == has_returned
-    if not has_returned:
-        room.run_scheduled_erasures()
-        assert list_erasable_entries(room.db, room.ann) == []
-    room.assert_replays()
 
 
 def sign_as(room: Room, author: int, key: str, command: Command, seq: int = 0) -> Envelope:

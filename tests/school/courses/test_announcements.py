@@ -10,7 +10,6 @@ from lms_desktop.school.courses.announcements import (
     AnnouncementRow,
     AnnouncementSeen,
     AnnouncementWithdraw,
-    get_announcement,
     list_announcement_readers,
     list_announcements,
     list_announcements_for_person,
@@ -30,7 +29,8 @@ def publish(classroom: Classroom, title: str = "No class", *, school_wide: bool 
 
 
 def row_for(classroom: Classroom, number: int, person: int) -> AnnouncementRow:
-    (row,) = get_announcement(classroom.world.db, number, person)
+    rows = list_announcements_for_person(classroom.world.db, person)
+    (row,) = [row for row in rows if row.announcement == number]
     return row
 
 
@@ -149,7 +149,6 @@ def test_withdrawn_announcement_is_visible_only_to_editors(classroom: Classroom)
     number = publish(classroom)
     world.accept(classroom.instructor, AnnouncementWithdraw(number, True))
     assert titles(classroom, classroom.ann) == []
-    assert get_announcement(world.db, number, classroom.ann) == []
     assert list_announcements(world.db, classroom.ann, classroom.course) == []
     (row,) = list_announcements(world.db, classroom.instructor, classroom.course)
     assert (row.withdrawn, row.new) == (True, False)

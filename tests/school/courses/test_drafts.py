@@ -60,7 +60,7 @@ def schedule_assignment(
         classroom,
         schedule=PublishSchedule(classroom.world.now + after, commitment, (WrappedKey(MACHINE_A, b"key"),)),
     )
-    return draft, AssignmentPublish(classroom.course, assignment, DraftReference(draft, NONCE))
+    return draft, AssignmentPublish(classroom.course, assignment, DraftReference(draft, NONCE, bytes(32)))
 
 
 def test_concurrent_draft_edits_are_both_kept(classroom: Classroom) -> None:
@@ -86,7 +86,7 @@ def test_draft_in_another_course_cannot_be_replaced_or_deleted(classroom: Classr
 def test_draft_is_published_only_once(classroom: Classroom) -> None:
     world = classroom.world
     draft = save_draft(classroom)
-    publish = AssignmentPublish(classroom.course, ESSAY, DraftReference(draft, NONCE))
+    publish = AssignmentPublish(classroom.course, ESSAY, DraftReference(draft, NONCE, bytes(32)))
     published = world.accept(classroom.instructor, publish)
     assert draft_ids(classroom) == []
     assert assignments.get_assignment(world.db, published)[0].content == ESSAY
@@ -131,7 +131,7 @@ def test_machine_can_publish_only_the_scheduled_content(classroom: Classroom) ->
     world, course = classroom.world, classroom.course
     draft, publish = schedule_assignment(classroom)
     world.now += HOUR
-    reference = DraftReference(draft, NONCE)
+    reference = DraftReference(draft, NONCE, bytes(32))
     for wrong, outcome in (
         (replace(publish, draft=None), Outcome.WRONG_AUTHOR),
         (replace(publish, content=replace(ESSAY, due=START)), Outcome.NOT_SCHEDULED),

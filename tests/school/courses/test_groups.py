@@ -70,7 +70,7 @@ def test_assistant_sees_own_group_and_instructor_sees_all(school: GroupedClassro
         assert [row.enrolled for row in submission_status.list_grading_summaries(db, person)] == [count] * (
             count > 0
         )
-        assert threads.get_discussion_counts(db, person)[0].unanswered == 2 * count
+        assert threads.get_message_counts(db, person)[0].unanswered == 2 * count
     (row,) = courses.list_courses(db, school.assistant)
     assert (row.is_staff, row.is_assistant, row.teaches) == (False, True, True)
 

@@ -116,7 +116,7 @@ def test_rejected_work_cannot_be_accepted_once_its_draft_is_published_as_a_topic
     rejected = world.reject_and_record(classroom.ann, world.make_submission(row.assignment))
     content = replace(row.content, submission_type=SubmissionType.DISCUSSION)
     topic = world.accept(
-        staff, AssignmentPublish(classroom.course, content, DraftReference(draft, bytes(32)))
+        staff, AssignmentPublish(classroom.course, content, DraftReference(draft, bytes(32), bytes(32)))
     )
     assert world.reject(staff, SubmissionAccept(topic, rejected)) is Outcome.NOT_FOR_TOPICS
 

@@ -302,9 +302,3 @@ def test_students_reply_to_a_held_post_once_a_version_is_approved(room: Classroo
     room.world.accept(room.instructor, TopicPostApprove(debate.topic, debate.version_keys(post)))
     room.world.accept(room.ann, debate.make_edit(post))
     debate.post(room.bo, post)
-
-
-def test_rules_version_2_accepts_a_reply_to_a_held_post(room: Classroom) -> None:
-    room.world.db.execute("UPDATE school_settings SET rules_version = 2")
-    debate = Debate(room, topic_mode=TopicMode.APPROVE_FIRST)
-    debate.post(room.bo, debate.post(room.ann))

@@ -210,16 +210,6 @@ def test_inviter_of_the_current_keys_is_reported(school: SchoolAfterKeyReset) ->
     assert (row.key, row.inviter, row.is_inviter_trusted) == (4, school.instructor, True)
 
 
-def test_unused_invitation_does_not_vouch_for_the_keys(school: SchoolAfterKeyReset) -> None:
-    world, stranger = school.world, school.other_instructor
-    world.add_course(stranger, school.ann, title="Art")
-    reinvite(school, stranger, "a stranger's")
-    world.db.execute("UPDATE school_settings SET rules_version = 2")  # Later rules revoke the keys instead.
-    world.apply(school.instructor, PersonInvite(school.ann, signing_key_for("not used").public))
-    (row,) = rewrap.list_stale_students(world.db, school.course)
-    assert (row.inviter, row.is_inviter_trusted) == (stranger, False)
-
-
 def test_only_current_staff_and_administrators_vouch_for_keys(school: SchoolAfterKeyReset) -> None:
     world, stranger = school.world, school.other_instructor
     world.add_course(stranger, school.ann, title="Art")

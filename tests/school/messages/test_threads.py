@@ -41,7 +41,7 @@ def _state(class_: Classroom, question: int) -> tuple[int, int | None]:
 
 def _unread(class_: Classroom, person: int) -> list[int]:
     rows = threads.list_unread_replies(class_.world.db, person)
-    (counts,) = threads.get_discussion_counts(class_.world.db, person)
+    (counts,) = threads.get_message_counts(class_.world.db, person)
     assert counts.unread == len(rows)
     return [row.item for row in rows]
 
@@ -61,9 +61,9 @@ def test_new_thread_is_unanswered(classroom: Classroom) -> None:
     assert (row.state, row.waiting, row.posts) == (ThreadState.UNANSWERED, world.now, 0)
     assert (row.last_timestamp, row.unread, row.student_wrapped_key) == (world.now, 0, b"student")
     assert threads.list_student_threads(world.db, classroom.bo) == []
-    (counts,) = threads.get_discussion_counts(world.db, classroom.instructor)
+    (counts,) = threads.get_message_counts(world.db, classroom.instructor)
     assert counts.unanswered == 1
-    (other,) = threads.get_discussion_counts(world.db, classroom.other_instructor)
+    (other,) = threads.get_message_counts(world.db, classroom.other_instructor)
     assert other.unanswered == 0
     (event,) = world.audit(1)
     assert event.message == "Ann Lee sent a message to the staff of “History”."
@@ -411,7 +411,7 @@ def test_unanswered_counts_are_per_course_oldest_first(classroom: Classroom) -> 
         world.add_thread(student, classroom.course)
     rows = threads.list_unanswered_counts(world.db, classroom.instructor)
     assert [(row.course, row.unanswered) for row in rows] == [(art, 1), (classroom.course, 2)]
-    (counts,) = threads.get_discussion_counts(world.db, classroom.instructor)
+    (counts,) = threads.get_message_counts(world.db, classroom.instructor)
     assert counts.unanswered == 3
     assert threads.list_unanswered_counts(world.db, classroom.ann) == []
     world.accept(

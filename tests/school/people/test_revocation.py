@@ -54,13 +54,13 @@ def add_colleague(room: Classroom) -> int:
     return room.other_instructor
 
 
-@pytest.mark.parametrize(("version", "is_revoked"), [(2, False), (3, True)])
-def test_reset_revokes_from_version_3(classroom: Classroom, version: int, is_revoked: bool) -> None:
+def test_reset_revokes_the_keys(classroom: Classroom) -> None:
     world = classroom.world
-    world.db.execute("UPDATE school_settings SET rules_version = ?", (version,))
     world.accept(ADMIN, reset(classroom.ann))
     (row,) = get_person_keys(world.db, classroom.ann)
-    assert {row.is_revoked, row.encryption is None, row.wrapped is None} == {is_revoked}
+    assert row.is_revoked
+    assert row.encryption is None
+    assert row.wrapped is None
 
 
 @pytest.mark.parametrize("was_reset", [False, True])
@@ -182,13 +182,9 @@ def test_inviter_who_was_reset_is_not_trusted(classroom: Classroom) -> None:
     assert not list_stale_students(world.db, classroom.course)[0].is_inviter_trusted
 
 
-@pytest.mark.parametrize("version", [2, 3])
 @pytest.mark.parametrize("action", ["group", "release", "share", "student rewrap", "group rewrap"])
-def test_instructor_without_the_key_cannot_choose_readers(
-    classroom: Classroom, action: str, version: int
-) -> None:
+def test_instructor_without_the_key_cannot_choose_readers(classroom: Classroom, action: str) -> None:
     world = classroom.world
-    world.db.execute("UPDATE school_settings SET rules_version = ?", (version,))
     teacher = classroom.instructor
     course = classroom.course
     group = world.add_group(teacher, course, [classroom.other_instructor], classroom.ann)
@@ -203,12 +199,11 @@ def test_instructor_without_the_key_cannot_choose_readers(
         "student rewrap": StudentRewrap(course, classroom.ann, rewrapped),
         "group rewrap": GroupRewrap(course, classroom.ann, group, rewrapped),
     }
-    if version == 3:
-        world.accept(teacher, world.make_passphrase_change(teacher, "changed"))
+    world.accept(teacher, world.make_passphrase_change(teacher, "changed"))
     assert world.dry_run(teacher, commands[action]) is Outcome.ACCEPTED
     reset_person_keys(world, teacher, "impostor")
     outcome = world.dry_run(teacher, commands[action])
-    assert outcome.name == ("ACCEPTED" if version == 2 else "NOT_KEY_HOLDER")
+    assert outcome is Outcome.NOT_KEY_HOLDER
 
 
 def test_inviter_without_the_key_is_not_trusted(classroom: Classroom) -> None:

@@ -207,7 +207,7 @@ def test_republished_quiz_keeps_extensions_and_extra_attempts_only(classroom: Cl
     draft = world.accept(staff, DraftSave(classroom.course, exam, fake_encrypted_item()))
     assert material_manifests(world.db) == []
     quiz = world.accept(
-        staff, AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE), DEFINITION)
+        staff, AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE, bytes(32)), DEFINITION)
     )
     (row,) = get_quiz(world.db, quiz)
     assert (row.grants, row.sitting, row.withdrawn, row.key_slot) == (((classroom.ann, 3),), (), (), 5)
@@ -221,7 +221,7 @@ def test_machine_can_publish_only_the_scheduled_questions(classroom: Classroom) 
         classroom.course, None, fake_encrypted_item(), PublishSchedule(world.now, commitment, ())
     )
     draft = world.accept(classroom.instructor, save)
-    publish = AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE), DEFINITION)
+    publish = AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE, bytes(32)), DEFINITION)
     for other in (
         None,
         replace(DEFINITION, manifest=seed("other questions")),
@@ -231,16 +231,6 @@ def test_machine_can_publish_only_the_scheduled_questions(classroom: Classroom) 
         assert world.reject(MACHINE_A, replace(publish, quiz=other)) is Outcome.NOT_SCHEDULED
     world.accept(MACHINE_A, publish)
     assert get_quiz(world.db, draft)[0].manifest == DEFINITION.manifest
-
-
-def test_first_rules_neither_unpublish_nor_schedule_a_quiz(classroom: Classroom, exam: int) -> None:
-    world, staff = classroom.world, classroom.instructor
-    world.db.execute("UPDATE school_settings SET rules_version = 1")
-    unpublish = DraftSave(classroom.course, exam, fake_encrypted_item())
-    assert world.reject(staff, unpublish) is Outcome.QUIZ_PUBLISHED
-    origin = DraftReference(world.accept(staff, replace(unpublish, replaces=None)), NONCE)
-    publish = AssignmentPublish(classroom.course, QUIZ, origin, replace(DEFINITION, key_slot=0))
-    assert world.reject(staff, publish) is Outcome.INVALID
 
 
 def test_questions_are_distributed_and_backed_up_until_erased(classroom: Classroom, exam: int) -> None:

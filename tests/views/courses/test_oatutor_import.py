@@ -134,9 +134,3 @@ def test_lessons_that_do_not_fit_in_the_bank_are_refused_before_the_import(
     choose_lessons(omar, "algebra")
     omar.wait_until(lambda: "import fewer" in dialog.error_banner.text())
     assert not omar.find("course_import.ok").isEnabled()
-
-
-@pytest.mark.usefixtures("old_school")
-def test_a_school_that_is_not_updated_is_told_to_update(omar: Actor, bank: ItemBank, archive: Path) -> None:
-    dialog = open_archive(omar, bank, archive)
-    omar.wait_until(lambda: "update all computers" in dialog.error_banner.text())

@@ -261,7 +261,7 @@ def test_published_quiz_can_be_reused_as_a_draft(omar: Actor) -> None:
     staff, home = omar.window.session, first_course(omar)
     other = omar.run(course.create_course(staff, Course("Science", "8B", ""))).record_id
     quiz = omar.run(open_exam(staff, home, key=sample_quiz("short_answer"))).assignment
-    post_to_courses(omar.page.context, PostedItem(home, quiz, "Exam", NO_DUE_DATE, is_quiz=True))
+    post_to_courses(omar.page.context, PostedItem(home, quiz, "Exam", NO_DUE_DATE))
     for name in (f"courses.{other}", f"courses.{other}.draft", "ok"):
         omar.press(f"post.{name}")
     omar.wait_until_closed("post")

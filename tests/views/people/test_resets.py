@@ -94,9 +94,8 @@ def test_every_other_change_to_the_staff_takes_the_passphrase(ines: Actor, tmp_p
 def test_groups_select_a_class_but_never_the_user(ines: Actor) -> None:
     (cohort,) = ines.run(ines.window.session.query(list_cohorts))
     ines.press("nav.people")
-    ines.window.session.rules_version = 2
     ines.press("people.reset_many")
-    ines.wait_for_text("the old passphrase keeps working until the new invitation is used")
+    ines.wait_for_text("The old passphrase and any unused invitation stop working")
     choices = ines.find("reset.choices")
     assert choices.selected_people() == ()
     ines.find("reset.group").setCurrentText(f"Class: {cohort.title}")

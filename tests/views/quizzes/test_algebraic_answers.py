@@ -2,13 +2,10 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.session import Session
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from tests.views.actor import Actor
 from tests.views.question_bank import choose, newest_question, open_bank
@@ -38,17 +35,6 @@ def test_author_chooses_the_values_of_each_variable(open_app: Callable[..., Acto
     assert newest_question(omar, course).body == Algebraic(
         (WeightedAnswer("a(-2)^n", FULL_CREDIT),), "a, n", domains=(("n", "whole"),), simplified=True
     )
-
-
-def test_school_that_is_not_updated_is_offered_neither_setting(
-    open_app: Callable[..., Actor], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    version = property(lambda _session: 1, lambda _session, _value: None)
-    monkeypatch.setattr(Session, "rules_version", version, raising=False)
-    omar, _course = open_editor(open_app)
-    omar.wait_for_text("Required form")
-    assert "Values of" not in omar.visible_text()
-    assert "simplified" not in omar.visible_text()
 
 
 def test_student_is_told_to_simplify(qtbot) -> None:

@@ -1,7 +1,7 @@
 """A course's language and region, from its settings to its grades, in English windows."""
 
 from collections.abc import Callable
-from unittest.mock import AsyncMock, patch
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -130,15 +130,6 @@ def test_spellings_of_a_unit_are_split_at_arabic_commas(omar: Actor) -> None:
     dialog.open()
     omar.find("item_dialog.units.1.name").setText("م، متر،\u200f")
     assert dialog.item().body.fields()[0].units == ("م", "متر")
-
-
-def test_a_school_on_the_first_rules_edits_courses_without_a_locale(omar: Actor) -> None:
-    with patch.object(omar.window.session, "rules_version", 1):
-        dialog = choose_locale(omar, "")
-        assert dialog.language.isHidden()
-        dialog.title.setText("Física")
-        confirm(omar, "course_dialog")
-    assert first_course(omar).content.title == "Física"
 
 
 def test_staff_are_told_of_unsupported_and_unknown_languages(omar: Actor) -> None:

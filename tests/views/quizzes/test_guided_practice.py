@@ -20,7 +20,6 @@ from lms_desktop.client.quizzes.publishing import (
     replace_answer_key,
 )
 from lms_desktop.client.records import load_records, save_record, upload_blob
-from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice_results import load_own_history
 from lms_desktop.client.tutor.reviews import DueReview
 from lms_desktop.locales import NO_LOCALE
@@ -357,22 +356,3 @@ def test_editing_keeps_hints_and_their_images(omar: Actor) -> None:
     dialog.findChild(QWidget, "item_dialog.hints.remove").click()
     assert dialog.item().images == ()
     dialog.close()
-
-
-def test_an_old_school_is_told_to_update_and_can_still_report(
-    omar: Actor, mia: Actor, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    version = property(lambda _session: 1, lambda _session, _value: None)
-    monkeypatch.setattr(Session, "rules_version", version, raising=False)
-    quiz = publish(omar, ITEMS["short_answer"])
-    open_bank(omar, quiz.course)
-    dialog = new_numeric_question(omar)
-    dialog.tabs.setCurrentIndex(HINTS_TAB)
-    omar.wait_for_text("first update every computer")
-    assert dialog.findChild(QWidget, "item_dialog.hints.add") is None
-    dialog.close()
-    practise(mia, quiz)
-    report(mia, "Too easy")
-    open_report(omar, "Too easy")
-    omar.wait_for_text("Practice question: What is the capital of Portugal?")
-    assert omar.page.thread_view.open_item.isHidden()

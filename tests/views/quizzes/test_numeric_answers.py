@@ -1,8 +1,6 @@
 """Setting up a numeric question, and reviewing an answer that its settings do not cover."""
 
-import zipfile
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
@@ -12,28 +10,18 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, b
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.numeric import NumericUnit
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.errors import FeatureUnavailableError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release
-from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
-from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt
-from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.publishing import load_student_questions
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
 from lms_desktop.views.screen.page import Route
-from lms_desktop.wire import required_version
 from tests.support.exams import open_exam
 from tests.support.numeric_questions import METRES, number
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
-from tests.views.question_bank import choose, newest_question, old_school, open_bank
+from tests.views.question_bank import choose, newest_question, open_bank
 from tests.views.quizzes.results_page import answer, confirm, mias_row, released_points
 from tests.views.school import open_session
-
-__all__ = ["old_school"]
-
 
 LENGTH = QuizItem("How long is the room?", number("5", units=METRES), 200, category="Rooms")
 
@@ -142,44 +130,6 @@ def test_an_unmarked_answer_is_no_zero_in_the_students_results(omar: Actor, cour
     mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
     mia.wait_for_text("Not marked")
     assert "of 4 points" not in mia.visible_text()
-
-
-def test_a_school_that_is_not_updated_keeps_to_the_old_settings(
-    old_school: None, omar: Actor, course: int, school, run
-) -> None:
-    mia = run(open_session(school, "mia"))
-    question_set = run(load_student_questions(mia, publish(omar, course)))
-    assert required_version(question_set.content) == 1
-    with pytest.raises(FeatureUnavailableError):
-        publish(omar, course, QuizItem("How many?", number("5", "1%")))
-    open_bank(omar, course)
-    omar.choose_menu_item("bank.new", "bank.new.numeric")
-    omar.wait_for_text("Percent sign")
-    assert "Significant figures" not in omar.visible_text()
-    assert "Required form" not in omar.visible_text()
-    assert required_version(omar.dialog("item_dialog").key.editor.value()) == 1
-    assert omar.find("item_dialog.percent").count() == 2
-
-
-def test_a_school_that_is_not_updated_imports_a_fixed_tolerance(
-    old_school: None, omar: Actor, course: int, tmp_path: Path
-) -> None:
-    session = omar.window.session
-    with zipfile.ZipFile(tmp_path / "course.zip", "w") as archive:
-        archive.writestr("questions.gift", "How far? {#200:1%}")
-    job = CourseImport(session, course, omar.run(read_course(tmp_path / "course.zip", tmp_path)))
-    assert "became a fixed one" in str(omar.run(job.preview()).rows)
-    omar.run(job.run(ImportOptions()))
-    assert newest_question(omar, course).body == number("200", "2")
-
-    (tmp_path / "more.gift").write_text("How high? {#300:1%}")
-    open_bank(omar, course)
-    QuestionImportDialog(
-        omar.page, omar.page.context, ItemBank(session, course), tmp_path / "more.gift"
-    ).open()
-    omar.wait_for_text("(1 changed)")
-    confirm(omar, "question_import")
-    assert newest_question(omar, course).body == number("300", "3")
 
 
 def test_staff_review_with_the_tolerance_and_the_warning_ends_with_the_mark(

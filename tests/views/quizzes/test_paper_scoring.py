@@ -141,7 +141,7 @@ def test_one_key_confirms_the_blanks_of_a_script(set_quiz: Callable[..., Teacher
     omar = teacher.actor
     teacher.scan(0, {}, [CHOICE, SEVERAL])
     teacher.scan(1, {}, [CHOICE, SEVERAL])
-    teacher.scan(2, {CHOICE: "Mercury"})  # Version 0.2.0 stored its blank without a flag.
+    teacher.scan(2, {CHOICE: "Mercury"})
     underlined = teacher.letter(1, CHOICE, "Mercury").lower()
     teacher.open("unclear_marks")
     omar.wait_until(lambda: len(omar.page.crop.pictures) == 2)

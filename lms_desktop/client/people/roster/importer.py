@@ -65,9 +65,8 @@ async def preview_table(session: Session, table: RosterTable, options: RosterOpt
     (card_settings,) = await session.query(get_card_style)
     options = replace(options, keeps_ids=card_settings.style.prints_roster_ids)
     accounts = await people.list_accounts(session)
-    is_updated = True
-    years = await session.query(list_years) if is_updated else []
-    erasures = await session.query(list_unchecked_erasures) if is_updated else []
+    years = await session.query(list_years)
+    erasures = await session.query(list_unchecked_erasures)
     if years:
         today = to_local(await session.now_ms(), session.zone).date()
         year = current_year([year for year in years if options.year in (0, year.id)], today.toordinal())

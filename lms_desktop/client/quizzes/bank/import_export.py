@@ -14,10 +14,9 @@ from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.import_export.questions.conversion import ConvertedItem, content_key, fit_to_school
+from lms_desktop.import_export.questions.conversion import ConvertedItem, content_key
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
-from lms_desktop.wire import RULES_VERSION
 
 _STEP: Final = 50  # questions between progress reports and chances to cancel
 
@@ -26,9 +25,8 @@ async def read_question_file(
     path: Path,
     existing: Iterable[QuizItem],
     on_progress: Callable[[int], None] = lambda _count: None,
-    rules_version: int = RULES_VERSION,
 ) -> list[ConvertedItem]:
-    """Convert a file for a school with this rules version, without storing anything.
+    """Convert a file without storing anything.
 
     Questions without a category get the file's name. Those that are in `existing` are listed as skipped, so
     that a corrected file can be imported again.
@@ -43,8 +41,7 @@ async def read_question_file(
     with as_input_error():
         while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
             for result in step:
-                item, lost = fit_to_school(result.item, rules_version)
-                result = result._replace(item=item, notes=result.notes + lost)
+                item = result.item
                 if item and content_key(item) in known:
                     result = result._replace(item=None, notes=(_("It is already in the bank."),))
                 elif item and not item.category:

@@ -32,7 +32,6 @@ from lms_desktop.client.quizzes.bank.shared_questions import (
 from lms_desktop.client.quizzes.publishing import (
     list_key_records,
     publish_quiz,
-    require_quiz_drafts,
     schedule_quiz,
 )
 from lms_desktop.client.records import LoadedRecord, delete_records, save_record
@@ -219,10 +218,7 @@ async def publish_quiz_draft(
         InvalidInputError: It is invalid or already published. Or there is no quorum, and it is to be
             scheduled, or has a selection or a plan draft. Or it is a practice quiz that has only
             shared questions, or cannot be compared with a graded quiz.
-        FeatureUnavailableError: The school's rules cannot schedule quizzes yet.
     """
-    if publish_at is not None:
-        await require_quiz_drafts(bank.session)
     plan_draft = await _find_plan_draft(bank, slot)
     entries = await bank.session.query(list_plan_entries, bank.course)
     is_taken = plan_draft is None and any(entry.plan_id == slot and entry.record for entry in entries)

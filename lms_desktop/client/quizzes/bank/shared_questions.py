@@ -189,10 +189,7 @@ async def _list_practice_outside_plan(bank: ItemBank) -> list[QuizQuestions]:
 
 
 async def remember_revealed(bank: ItemBank, title: str, question_ids: Collection[int]) -> None:
-    """Record the questions of a practice quiz that is being unpublished, and may then be changed or deleted.
-
-    Before rules version 3 this does nothing, and only the draft's own copy of the questions is compared.
-    """
+    """Record the questions of a practice quiz that is being unpublished, before they can be changed."""
     ids = sorted(question_ids)
     for start in range(0, len(ids), MAX_REVEALED_IDS):
         content = RevealedQuestions(title, tuple(ids[start : start + MAX_REVEALED_IDS]))

@@ -162,7 +162,7 @@ def new_question_button(
         object_name,
         _("New question"),
         [
-            (kind, "plus", _(body.LABEL), partial(create, body.new(context.session.supports)))
+            (kind, "plus", _(body.LABEL), partial(create, body.new()))
             for kind, body in BODY_TYPES.items()
             if context.session.supports(body)
         ],

@@ -211,7 +211,6 @@ class BodyEditor(QWidget):
     A subclass implements `build`, and calls `bind` there for each attribute.
 
     Args:
-        supports: `Session.supports`. Offer a setting only if this accepts a body that uses the setting.
         locale: The course's locale, in which numbers are shown and typed.
     """
 
@@ -225,11 +224,9 @@ class BodyEditor(QWidget):
         prefix: str,
         body: Any,
         question_text: ItemTextEdit,
-        supports: Callable[[object], bool] = lambda _value: True,
         locale: Locale = NO_LOCALE,
     ) -> None:
         super().__init__()
-        self.supports = supports
         self.number_locale = locale
         self.prefix = prefix
         self.original = body

@@ -1,6 +1,6 @@
 """The part of the question editor that edits hints and sub-questions."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -32,7 +32,7 @@ class _HintForm(QWidget):
 
     changed = Signal()
 
-    def __init__(self, hint: PracticeHint, supports: Callable[[object], bool], locale: Locale) -> None:
+    def __init__(self, hint: PracticeHint, locale: Locale) -> None:
         super().__init__()
         self._original = hint
         self._title = line_edit(f"{_NAME}.title", _("Title"), hint.title, 1_000)
@@ -43,9 +43,7 @@ class _HintForm(QWidget):
         self.setLayout(vbox(form_field(_("Title"), self._title), form_field(caption, self.text)))
         self._key: BodyEditor | None = None
         if hint.body is not None:
-            self._key = TYPE_WIDGETS[hint.body.kind()].editor(
-                f"{_NAME}.key", hint.body, self.text, supports, locale
-            )
+            self._key = TYPE_WIDGETS[hint.body.kind()].editor(f"{_NAME}.key", hint.body, self.text, locale)
             self._key.changed.connect(self.changed)
             self.layout().addWidget(self._key)
         self._title.textChanged.connect(self.changed)
@@ -61,13 +59,10 @@ class HintsEditor(QWidget):
 
     input_changed = Signal()
 
-    def __init__(
-        self, hints: Sequence[PracticeHint], supports: Callable[[object], bool], locale: Locale
-    ) -> None:
+    def __init__(self, hints: Sequence[PracticeHint], locale: Locale) -> None:
         super().__init__()
         self.setObjectName(_NAME)
         self._hints = list(hints)
-        self._supports = supports
         self._locale = locale
         self._form: _HintForm | None = None
         self.list = named(QListWidget(), f"{_NAME}.list", _("Hints"))
@@ -81,7 +76,7 @@ class HintsEditor(QWidget):
         for kind in MARKED_TYPES:
             action = menu.addAction(_(kind.LABEL))
             action.setObjectName(f"{_NAME}.add.{kind.kind()}")
-            action.triggered.connect(lambda _checked, kind=kind: self._add(kind.new(supports)))
+            action.triggered.connect(lambda _checked, kind=kind: self._add(kind.new()))
         self._add_question.setMenu(menu)
         self._up = button(_("Move up"), f"{_NAME}.up", on_click=partial(self._move, -1))
         self._down = button(_("Move down"), f"{_NAME}.down", on_click=partial(self._move, 1))
@@ -127,7 +122,7 @@ class HintsEditor(QWidget):
         if self._form is not None:
             self._form.changed.disconnect()
         clear_layout(self._form_box)
-        self._form = None if row < 0 else _HintForm(self._hints[row], self._supports, self._locale)
+        self._form = None if row < 0 else _HintForm(self._hints[row], self._locale)
         if self._form is not None:
             self._form.changed.connect(partial(self._on_edit, row, self._form))
             self._form_box.addWidget(self._form)

@@ -58,7 +58,6 @@ class _KeyField(QWidget):
         self,
         body: AnyBody,
         text: ItemTextEdit,
-        supports: Callable[[object], bool],
         locale: Locale,
         *,
         is_correction: bool,
@@ -67,16 +66,13 @@ class _KeyField(QWidget):
         self._is_correction = is_correction
         self.setObjectName("item_dialog.key")
         self._text = text
-        self._supports = supports
         self._locale = locale
         self.setLayout(vbox())
         self._set_body(body)
 
     def _set_body(self, body: AnyBody) -> None:
         clear_layout(self.layout())
-        self.editor = TYPE_WIDGETS[body.kind()].editor(
-            "item_dialog", body, self._text, self._supports, self._locale
-        )
+        self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text, self._locale)
         if self._is_correction:
             self.editor.lock_prompt()
         self.editor.changed.connect(self.input_changed)
@@ -127,9 +123,7 @@ class ItemDialog(Dialog):
         self.text = ItemTextEdit("item_dialog.text", _("Question text"), lines=3)
         self.text.set_value(item.text)
         is_correction = categories is None
-        self.key = _KeyField(
-            item.body, self.text, context.session.supports, locale, is_correction=is_correction
-        )
+        self.key = _KeyField(item.body, self.text, locale, is_correction=is_correction)
         self.feedback = {
             name: ItemTextEdit(f"item_dialog.{name}", _(title), lines=3)
             for name, title in FEEDBACK_TITLES.items()
@@ -174,7 +168,7 @@ class ItemDialog(Dialog):
             FormAutosave(self, context, autosave_name)
 
     def _create_practice_fields(self, item: QuizItem) -> None:
-        self.hints = HintsEditor(item.hints, self._session.supports, self._locale)
+        self.hints = HintsEditor(item.hints, self._locale)
         self.skills = text_edit("item_dialog.skills", _("Skills"), "\n".join(item.skills), 70)
         self.skills.setMaximumHeight(100)
         self.attribution = ItemTextEdit("item_dialog.attribution", _("Source and licence"), lines=2)

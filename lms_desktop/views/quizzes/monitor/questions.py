@@ -156,8 +156,7 @@ class ItemAnalysisTab(QWidget):
         ]
         rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
-        can_correct = True
-        self._correct.setVisible(results.grading_list.course.is_staff and can_correct)
+        self._correct.setVisible(results.grading_list.course.is_staff)
         self._withdraw.setVisible(results.grading_list.course.is_staff)
         if rows and self.table.selected_row() is None:
             self.table.select(rows[0].index)

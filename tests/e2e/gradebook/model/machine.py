@@ -676,7 +676,7 @@ class SchoolYear(RuleBasedStateMachine):
         index %= len(work.days)
         row = await self._row(course, title, student)
         versions = [version for version in reversed(row.versions) if version.can_count]
-        row = choose_version(self.staff, row, versions[index].submission)
+        row = choose_version(row, versions[index].submission)
         grade = row.latest_grade
         assert grade is not None
         work.draft = (oracle.Score(oracle.round_half_up(work.draft[0].points), work.days[index]),)

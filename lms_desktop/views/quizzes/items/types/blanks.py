@@ -136,7 +136,7 @@ class BlanksEditor(BodyEditor):
                 _(title),
                 f"{self.prefix}.add.{kind.kind()}",
                 icon_name="plus",
-                on_click=partial(self._insert, Blank(kind.new(self.supports))),
+                on_click=partial(self._insert, Blank(kind.new())),
             )
             for kind, (title, _editor) in BLANK_EDITORS.items()
         )
@@ -163,9 +163,7 @@ class BlanksEditor(BodyEditor):
         number = len(self._blanks) + 1
         name = f"{self.prefix}.blank.{number}"
         title = _("Blank {number}").format(number=number)
-        editor = BLANK_EDITORS[type(blank.body)][1](
-            name, blank.body, self.question_text, self.supports, self.number_locale
-        )
+        editor = BLANK_EDITORS[type(blank.body)][1](name, blank.body, self.question_text, self.number_locale)
         weight = named(SpinBox(maximum=max(100, blank.weight)), f"{name}.weight", _("Weight"))
         weight.setValue(blank.weight)
         remove = button(_("Remove"), f"{name}.remove", kind="quiet", on_click=lambda: self._remove(number))

@@ -126,8 +126,7 @@ class _UnitRows(RowsEditor):
 class NumericEditor(BodyEditor):
     def build(self) -> None:
         body: Numeric = self.original
-        has_relative = True
-        title = _("Tolerance (0.5 or 1%)") if has_relative else _("Tolerance (±)")
+        title = _("Tolerance (0.5 or 1%)")
         self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title, self.number_locale))
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
@@ -142,8 +141,7 @@ class NumericEditor(BodyEditor):
         self._unit_penalty.set_value(body.unit_penalty or FULL_CREDIT)
         self._units = _UnitRows(f"{self.prefix}.units", self.number_locale)
         self._units.set_value(body.units)
-        titles = dict(_PERCENT_TITLES)
-        self._percent = self._drop_down("percent", _("Percent sign"), titles, _percent_choice(body))
+        self._percent = self._drop_down("percent", _("Percent sign"), _PERCENT_TITLES, _percent_choice(body))
         self._figures = TextInput(f"{self.prefix}.significant_figures", _("Significant figures"))
         self._figures.setMaxLength(4)
         self._figures.setPlaceholderText(_("Any"))
@@ -165,7 +163,6 @@ class NumericEditor(BodyEditor):
             )
         )
         self._figures.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        self._figures.parentWidget().setVisible(True)
         for field in (*fields, self._units):
             field.changed.connect(self.on_edit)
         self.on_edit()

@@ -471,7 +471,7 @@ class Driver:
         sheet = await class_cards.load_card_sheet(teacher, course=course_id, term=self.terms[action.term])
         signed = await signing.sign_cards(teacher, sheet, sheet.lines)
         assert not signed.skipped, signed.skipped
-        await signing.release_cards(teacher, sheet, signed)
+        await signing.release_cards(teacher, signed)
         for line, record in signed.cards:
             codes = self.card_codes[action.term, self.person_with(line.student)]
             if record.content.code not in codes:
