@@ -36,24 +36,20 @@ class TermTotal(NamedTuple):
 
     Attributes:
         members: For each of `total.contributions`, the index of its entry in the whole year's entries.
-        override: The percentage with which staff replaced the calculated one.
         unreadable: A grade that would count cannot be decrypted, so `total` must not be shown.
     """
 
     term: int
     members: tuple[int, ...]
     total: CourseTotal
-    override: int | None = None
     unreadable: bool = False
     issued: IssuedTotal | None = None
 
     @property
     def percent(self) -> int | None:
-        """The issued total or else the override, if there is one. Otherwise the calculated total."""
+        """The issued total, if there is one. Otherwise the calculated total."""
         if self.issued is not None:
             return self.issued.percent
-        if self.override is not None:
-            return self.override
         return None if self.unreadable else self.total.percent
 
 

@@ -31,7 +31,6 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="lms-desktop calendar")
     commands = parser.add_subparsers(required=True, dest="command", metavar="COMMAND")
     add_command(commands, "show", _("list the school's years, terms and holidays"), _show)
-    add_command(commands, "confirm", _("give an existing school its years"), _confirm, has_dry_run=True)
 
     term = add_command(commands, "term", _("add a term, or change its dates"), _save_term)
     term.add_argument("year", type=str.strip, metavar="YEAR", help=_("it is added if it does not exist"))
@@ -65,19 +64,11 @@ async def _show(session: Session, _options: argparse.Namespace) -> CommandReport
         lines.append(describe_year(year))
         lines += [f"  {term.name}: {term.first_day} – {term.last_day}" for term in terms]
         lines += ["  " + _("Holiday: {days}").format(days=days) for days in holidays]
-    needs_confirmation = False
-    if needs_confirmation:
-        lines.append(_("The years have not been confirmed. Run “lms-desktop calendar confirm --dry-run”."))
-    result = {"years": years, "needs_confirmation": needs_confirmation}
-    return CommandReport(result, lines or [_("The school has no terms.")])
+    return CommandReport({"years": years}, lines or [_("The school has no terms.")])
 
 
 def _as_json(period: SchoolYear | SchoolTerm) -> dict[str, object]:
     return {"name": period.name, "first": period.first_day.isoformat(), "last": period.last_day.isoformat()}
-
-
-async def _confirm(session: Session, options: argparse.Namespace) -> CommandReport:
-    return CommandReport({"years": []}, [_("There are no school years to confirm.")])
 
 
 async def _save_term(session: Session, options: argparse.Namespace) -> CommandReport:

@@ -17,7 +17,7 @@ from lms_desktop.client.courses.staff import load_recipients, provision_course
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.hand_over import can_open_keys, change_instructors
 from lms_desktop.client.people.recovery_kit import check_recovery_key
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
@@ -25,6 +25,7 @@ from lms_desktop.school.courses.key_holders import list_staff_access
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.report_cards.class_teachers import (
+    ClassTeachersClear,
     ClassTeachersSet,
     RecordsKeeperSet,
     get_records_keeper,
@@ -86,6 +87,15 @@ async def set_class_teachers(
     command = ClassTeachersSet(cohort, course_id, tuple(teachers))
     await commit(session, await session.send(command, label=_("Class teacher")))
     return course_id
+
+
+async def clear_class_teachers(session: Session, *, cohort: int) -> WriteResult:
+    """Leave a class without class teachers.
+
+    Raises:
+        CommandRejectedError: The user is not an administrator.
+    """
+    return await session.send(ClassTeachersClear(cohort), label=_("Class teacher"))
 
 
 async def rename_class_page(session: Session, *, cohort: int, title: str) -> None:

@@ -125,7 +125,6 @@ class InboxKind(StrEnum):
     PARTNER = "partner"
     TRANSFER = "transfer"
     COPY_COURSE = "copy_course"
-    YEAR_SETUP = "year_setup"
     BACKUP = "backup"
     MACHINE = "machine"
     ALARM = "alarm"

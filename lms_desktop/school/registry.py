@@ -23,7 +23,6 @@ from lms_desktop.school.courses import (
     overrides,  # noqa: F401
     plan_items,  # noqa: F401
     sections,  # noqa: F401
-    year_end,  # noqa: F401
 )
 from lms_desktop.school.discussions import listing, moderation  # noqa: F401
 from lms_desktop.school.gradebook import calendar, grade_transfers, gradebook, terms  # noqa: F401

@@ -1,7 +1,7 @@
 """School years, and the year to which each term, class and course belongs.
 
 A term and a class belong to one year, and a course to one or more. The year ID 0 means no year: a school
-without terms has no years, and neither has an older school until an administrator confirms them.
+without terms has no years.
 
 Only this module decides whether something is finished. That depends on a stored flag and never on the date,
 so a wrong clock cannot freeze or reopen a year. The commands are in `school.gradebook.calendar`.
@@ -66,7 +66,6 @@ CREATE TABLE IF NOT EXISTS school_holidays (
 CREATE TABLE IF NOT EXISTS school_course_years (
     course INTEGER NOT NULL,
     year INTEGER NOT NULL,
-    is_inferred INTEGER NOT NULL DEFAULT 0, -- from the work of a course that is older than the school's years
     PRIMARY KEY (course, year)
 ) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_cohort_years (
@@ -186,8 +185,7 @@ def course_past_sql(course: str) -> str:
 class CourseScope(Record):
     """The courses that a query needs to read. Each field that is set narrows them further.
 
-    A scope only saves work, and grants nothing. It is ignored before rules version 3, so a caller that names
-    a course must still expect rows of other courses.
+    A scope only saves work, and grants nothing.
 
     Attributes:
         is_current: Omit past courses (see `course_past_sql`).

@@ -1,7 +1,7 @@
 """Runs `gradebook` in short turns for `--against`. Each input line requests a turn, and gets a line of JSON.
 
 The measurement is here, not in `gradebook.py`, so that it also runs in a build that has no such benchmark.
-It must therefore import only what release 0.2.0 and its tests have.
+It must therefore import only what the baseline and its tests have.
 """
 
 import asyncio

@@ -21,7 +21,6 @@ from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.courses.terms import new_term
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
@@ -32,7 +31,6 @@ from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.rollover.starting import preview_rollover
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.attendance.attendance import Mark
-from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
@@ -443,12 +441,8 @@ def test_a_usage_error_is_json_too(line: str, capsys: pytest.CaptureFixture[str]
     assert json.loads(capsys.readouterr().out)["error"]["code"] == "usage"
 
 
-def test_the_calendar_is_confirmed_and_next_years_course_is_prepared(shell: Shell) -> None:
-    old = new_term("2090", "One", date(2090, 1, 9), date(2090, 11, 24))
-    asyncio.run(shell.room.admin.send(TermsSave((old,)), label=""))
-    preview = shell.run_without_writes("calendar confirm --dry-run")
-    assert preview["years"][0]["courses"] == [COURSE.title]
-    assert shell.run("calendar confirm")["years"] == preview["years"]
+def test_the_calendar_is_defined_and_next_years_course_is_prepared(shell: Shell) -> None:
+    shell.run("calendar term 2090 One 2090-01-09 2090-11-24")
     assert "overlaps" in str(shell.run("calendar term 2091 One 2090-11-24 2091-11-23", status=3))
     shell.run("calendar term 2091 One 2091-01-08 2091-11-23")
     shell.run_without_writes("calendar term 2091 One 2091-01-08 2091-11-23")

@@ -61,7 +61,6 @@ from lms_desktop.school.courses.memberships import MembershipPeriod
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import Section, SectionEdit, SectionPublish, SectionRemove
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.discussions.keys import HolderKey, TopicKeyCreate, TopicKeyShare
 from lms_desktop.school.discussions.moderation import (
     TopicMute,
@@ -144,9 +143,12 @@ from lms_desktop.school.records import (
     SharedKey,
 )
 from lms_desktop.school.report_cards.card_style import CardStyle, CardStyleSet
-from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet, RecordsKeeperSet
+from lms_desktop.school.report_cards.class_teachers import (
+    ClassTeachersClear,
+    ClassTeachersSet,
+    RecordsKeeperSet,
+)
 from lms_desktop.school.report_cards.closed_terms import TermClose
-from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CopyStage, CourseCopyAdvance, CourseProvision
 from lms_desktop.school.schema import Command
@@ -214,11 +216,10 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CohortCreate: ("administrator",),
     CohortSave: ("administrator",),
     CohortDelete: ("administrator",),
-    YearEnd: ("administrator",),
     MembershipCorrect: STAFF_AND_ADMINISTRATOR,
     ClassTeachersSet: ("administrator",),
     RecordsKeeperSet: ("administrator",),
-    TutorGroupSet: ("administrator",),
+    ClassTeachersClear: ("administrator",),
     RetentionSet: ("administrator",),
     TermClose: ("administrator",),
     CardStyleSet: ("administrator",),
@@ -379,7 +380,7 @@ def _build_scenario() -> Scenario:
     }
     world.accept(ADMIN, AccessSet(ACCESS))
     world.accept(classroom.ann, make_grant("Phone"))
-    cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
+    cohort = world.accept(ADMIN, CohortCreate("7A", (classroom.outsider,)))
     world.accept(
         ADMIN,
         CalendarSave((SchoolYear(1, "2026–27", 100, 399),), (SchoolTerm(2, "2026–27", "Spring", 200, 299),)),
@@ -453,14 +454,13 @@ def _build_scenario() -> Scenario:
         CourseRotateKey(course, make_generation(instructor, number=2), group_keys),
         CourseSetStaff(course, make_generation(instructor, classroom.other_instructor, number=2), group_keys),
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
-        CohortCreate(None, "9A", (classroom.ann,), ()),
+        CohortCreate("9A", (classroom.ann,)),
         CohortSave(cohort, "8A", (classroom.ann,), ()),
         MembershipCorrect(course, classroom.ann, (MembershipPeriod(1),)),
         ClassTeachersSet(cohort, course, (classroom.instructor,)),
         RecordsKeeperSet(classroom.instructor),
-        TutorGroupSet(cohort, course),
+        ClassTeachersClear(cohort),
         CohortDelete(cohort),
-        YearEnd((course,), True),
         RetentionSet(24),
         TermClose((2,)),
         CardStyleSet(CardStyle("Mto School"), b""),

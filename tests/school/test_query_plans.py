@@ -52,7 +52,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (listing.list_topic_reviews, (1,)),
     (listing.list_unread_topic_replies, (1,)),
     (listing.list_rejected_posts, (1, 1)),
-    (tutor_groups.list_tutees, (1,)),
+    (tutor_groups.list_term_tutees, (1, 1)),
     (term_reports.list_received_reports, (1, 1)),
     (returned.list_unread_scripts, (1,)),
     (cards.list_released_cards, (1,)),

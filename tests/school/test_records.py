@@ -10,9 +10,8 @@ from lms_desktop.school.audit import audit
 from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.gradebook.grade_transfers import GradeOffer
-from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade, TermOverride
-from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
+from lms_desktop.school.gradebook.grade_transfers import TransferOffer
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
@@ -142,16 +141,6 @@ def test_assistant_cannot_change_or_release_what_instructors_write(classroom: Cl
     world.accept(assistant, replace(override, type=ManualGrade.TYPE, slot=7))
 
 
-def test_only_instructors_override_a_terms_total(classroom: Classroom) -> None:
-    world, (assistant, _group) = classroom.world, add_anns_assistant(classroom)
-    world.accept(ADMIN, TermsSave((SchoolTerm(7, "2026–27", "Autumn", 100, 199),)))
-    override = replace(record(classroom, TermOverride, classroom.ann), slot=7)
-    assert world.reject(assistant, override) is Outcome.NOT_STAFF
-    assert world.reject(assistant, replace(override, type=ManualGrade.TYPE)) is Outcome.INVALID
-    assert world.reject(classroom.instructor, replace(override, slot=8)) is Outcome.INVALID
-    world.accept(classroom.instructor, override)
-
-
 def test_only_the_courses_graders_write_their_shared_records(classroom: Classroom) -> None:
     world, (assistant, _group) = classroom.world, add_anns_assistant(classroom)
     world.add_course(classroom.other_instructor)
@@ -213,7 +202,7 @@ def test_keys_go_only_to_the_readers_in_the_policy(classroom: Classroom) -> None
 def test_grades_are_transferred_only_to_another_course_of_the_student(classroom: Classroom) -> None:
     def transfer(student: int, course: int, recipient: int, generation: int = 1) -> RecordSave:
         key = GroupItemKey(recipient, WrappedKey(generation, b"key"))
-        return replace(record(classroom, GradeOffer, student), slot=course, groups=(key,))
+        return replace(record(classroom, TransferOffer, student), slot=course, groups=(key,))
 
     world, ann, old = classroom.world, classroom.ann, classroom.course
     new = world.add_course(classroom.other_instructor, ann)

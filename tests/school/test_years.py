@@ -5,26 +5,32 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import Holiday
 from lms_desktop.school.cohorts.cohorts import (
+    CohortCreate,
     CohortDelete,
     CohortLink,
     CohortSave,
     list_cohorts,
     list_year_cohorts,
 )
+from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.courses import CourseArchive, CourseRow, get_course, is_enrolled
+from lms_desktop.school.courses.memberships import MembershipPeriod
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, YearCourses, YearFinish
+from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, YearFinish
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.report_cards.closed_terms import list_closed_terms
+from lms_desktop.school.year_files import list_course_years
 from lms_desktop.school.years import (
     SchoolYear,
     current_year,
     utc_day,
     year_of_cohort,
     year_of_term,
+    years_of_course,
 )
-from tests.school.world import ADMIN, Classroom
+from tests.school.world import ADMIN, START, Classroom
 
 THIS_YEAR = 9
 NEXT_YEAR = 4
@@ -40,7 +46,7 @@ class School:
         self.year = SchoolYear(THIS_YEAR, "This", today - 150, today + 150)
         self.following = SchoolYear(NEXT_YEAR, "Next", today + 214, today + 514)
         self.term = SchoolTerm(7, "This", "Autumn", self.year.first, today)
-        self.cohort = self.world.accept(ADMIN, CohortSave(None, "7A", (room.outsider,), ()))
+        self.cohort = self.world.accept(ADMIN, CohortCreate("7A", (room.outsider,)))
         self.world.accept(ADMIN, CohortLink(room.course, self.cohort, True))
         self.world.accept(
             ADMIN, CalendarSave((self.year, self.following), (self.term,), default_year=THIS_YEAR)
@@ -50,7 +56,7 @@ class School:
         return get_course(self.world.db, course_id or self.room.course, ADMIN)[0]
 
     def add_next_class(self) -> int:
-        return self.world.accept(ADMIN, CohortSave(None, "8A", (self.room.outsider,), (), NEXT_YEAR))
+        return self.world.accept(ADMIN, CohortCreate("8A", (self.room.outsider,), NEXT_YEAR))
 
 
 @pytest.fixture
@@ -78,8 +84,9 @@ def test_an_inconsistent_calendar_is_rejected(school: School) -> None:
         (CalendarSave((replace(year, name="Renamed"),)), Outcome.TERM_OUTSIDE_YEAR),
         (TermsSave((replace(school.term, last=year.last + 1),)), Outcome.TERM_OUTSIDE_YEAR),
         (CalendarSave(removed=(THIS_YEAR,)), Outcome.YEAR_IN_USE),
+        (CalendarSave((SchoolYear(9, "Old", 100, 199, finished=True),)), Outcome.INVALID),
         (CalendarSave(default_year=99), Outcome.UNKNOWN_YEAR),
-        (CohortSave(None, "9A", (), (), 99), Outcome.UNKNOWN_YEAR),
+        (CohortCreate("9A", (), 99), Outcome.UNKNOWN_YEAR),
     ):
         assert school.world.reject(ADMIN, command) is expected
 
@@ -110,7 +117,7 @@ def test_a_finished_year_cannot_change(school: School) -> None:
         CalendarSave((school.year,)),
         CalendarSave(removed=(THIS_YEAR,)),
         CohortSave(school.cohort, "7A", (school.room.ann,), ()),
-        CohortSave(None, "7B", (), (), THIS_YEAR),
+        CohortCreate("7B", (), THIS_YEAR),
         CohortDelete(school.cohort),
         CohortLink(school.room.course, school.cohort, False),
         CourseSetYears(school.room.course, (NEXT_YEAR,)),
@@ -169,14 +176,34 @@ def test_a_course_with_a_class_or_grades_cannot_move(school: School) -> None:
     assert world.reject(ADMIN, move) is Outcome.COURSE_HAS_GRADES
 
 
-def test_a_reopened_course_of_an_existing_school_keeps_its_students(classroom: Classroom) -> None:
+def test_a_reopened_course_of_a_finished_year_keeps_its_students(school: School) -> None:
+    world = school.world
+    room = school.room
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    world.accept(ADMIN, CourseArchive(room.course, False))
+    world.accept(ADMIN, PersonSetActive(room.outsider, False))
+    assert is_enrolled(world.db, room.course, room.outsider)
+
+
+def test_the_first_year_takes_the_courses_that_are_not_archived(classroom: Classroom) -> None:
     world = classroom.world
-    cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
-    world.accept(ADMIN, CohortLink(classroom.course, cohort, True))
-    years = (SchoolYear(1, "Old", 100, 199, finished=True), SchoolYear(2, "New", 300, 399))
-    world.accept(ADMIN, CalendarSave(years, courses=(YearCourses(1, (classroom.course,)),), default_year=2))
-    world.accept(ADMIN, CohortSave(cohort, "7A", (), (classroom.outsider,)))
-    assert is_enrolled(world.db, classroom.course, classroom.outsider)
+    archived = world.add_course(classroom.instructor)
+    world.accept(ADMIN, CourseArchive(archived, True))
+    School(classroom)
+    world.accept(ADMIN, CalendarSave(default_year=NEXT_YEAR))
+    assert years_of_course(world.db, classroom.course) == (THIS_YEAR,)
+    assert years_of_course(world.db, archived) == ()
+
+
+def test_files_of_a_two_year_course_belong_to_its_last_year(school: School) -> None:
+    school.world.accept(ADMIN, CourseSetYears(school.room.course, (THIS_YEAR, NEXT_YEAR)))
+    assert [row.year for row in list_course_years(school.world.db)] == [NEXT_YEAR]
+
+
+def test_dates_in_a_finished_class_cannot_be_corrected(school: School) -> None:
+    school.world.accept(ADMIN, YearFinish(THIS_YEAR))
+    correction = MembershipCorrect(school.cohort, school.room.outsider, (MembershipPeriod(START),))
+    assert school.world.reject(ADMIN, correction) is Outcome.YEAR_FINISHED
 
 
 def test_deleting_all_years_gives_a_school_without_years(school: School) -> None:

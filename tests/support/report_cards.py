@@ -6,11 +6,11 @@ from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.report_cards import class_cards, issuing, signing
 from lms_desktop.client.report_cards.drafts import ReportText
-from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet
 
 
 async def add_tutor_group(
@@ -19,7 +19,8 @@ async def add_tutor_group(
     """Create a class of these students with a tutor group that `tutor` teaches, and return its ID."""
     course = (await create_course(tutor, Course(title, "", ""))).record_id
     members = [student if isinstance(student, int) else student.person.number for student in students]
-    await set_tutor_group(admin, cohort=await save_cohort(admin, title=title, added=members), course=course)
+    cohort = await save_cohort(admin, title=title, added=members)
+    await admin.send(ClassTeachersSet(cohort, course, (tutor.person.number,)), label="")
     return course
 
 

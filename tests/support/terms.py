@@ -4,11 +4,9 @@ from collections.abc import Sequence
 from datetime import date, timedelta
 
 from lms_desktop.client.courses.terms import new_term, save_terms
-from lms_desktop.client.courses.years import suggest_year_after, years_named_by
-from lms_desktop.client.records import save_record
+from lms_desktop.client.courses.years import finish_year, load_years, suggest_year_after, years_named_by
 from lms_desktop.client.session import Session
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.gradebook.gradebook import TermOverride
 from lms_desktop.school.gradebook.terms import SchoolTerm
 
 
@@ -27,11 +25,12 @@ async def define_terms(admin: Session) -> list[SchoolTerm]:
     return terms
 
 
-async def save_old_override(
-    staff: Session, course_id: int, term_id: int, student: int, percent: int | None
-) -> None:
-    """Save a draft in the gradebook's column for a term's override, as release 0.2.0 did."""
-    await save_record(staff, TermOverride(percent), course=course_id, student=student, slot=term_id)
+async def finish_current_year(admin: Session) -> None:
+    """Finish the school's first year, which archives its courses. A school without years gets one first."""
+    if not await load_years(admin):
+        await define_terms(admin)
+    year, *_later = await load_years(admin)
+    await finish_year(admin, year.id)
 
 
 def suggest_next_year(terms: Sequence[SchoolTerm]) -> list[SchoolTerm]:

@@ -75,7 +75,7 @@ FAULTS = {
         "graded = _with_graded_script(row)",
     ),
     "year end misses first drafts": (
-        "school/courses/year_end.py",
+        "school/rollover/promotions.py",
         "school/courses/test_year_end.py",
         "t.grade IS NOT t.released",
         "t.grade <> t.released",

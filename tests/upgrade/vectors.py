@@ -17,6 +17,7 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.paper.responses import BubbleDecision, read_answers
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizContent, QuizSettings
+from lms_desktop.assessment.term_totals import IssuedTotal
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.book import (
     Gradebook,
@@ -120,13 +121,11 @@ class Total(msgspec.Struct, tag="total"):
         columns = [self._column(number, work.assignment) for number, work in enumerate(self.work, 1)]
         override = GradeItem("", 0, self.scheme.rule_for(FINAL_OVERRIDE))
         cells = list(map(self._cell, self.work))
-        for term, percent in self.terms:
-            columns.append(GradeItem("", 0, self.scheme.rule_for(term.id), is_term_override=True))
-            mark = GradeMark(score=None if percent is None else Score(percent, override.scale))
-            cells.append(GradebookCell(mark, mark))
+        issued = tuple(IssuedTotal(term.id, percent) for term, percent in self.terms if percent is not None)
         terms = tuple(term for term, _percent in self.terms)
         book = Gradebook(course, self.scheme, None, (*columns, override), (), terms=terms)
-        line = calculate_line(book, GradebookLine(1, "", "", (*cells, GradebookCell())), self.now)
+        line = GradebookLine(1, "", "", (*cells, GradebookCell()), issued_totals=issued)
+        line = calculate_line(book, line, self.now)
         assert line.total is not None
         parts = [
             [cell.released.points, cell.released.days_late, part.penalty]

@@ -1,34 +1,17 @@
 """School years in real windows."""
 
-from datetime import date
-
-from msgspec.structs import replace
-
 from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.years import load_years
-from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.views.screen.page import Route
-from tests.support.terms import three_terms
-from tests.views.accessibility import find_label_problems
+from tests.support.terms import define_terms
 
 
-def test_an_existing_school_confirms_its_year_and_prepares_the_next(open_app) -> None:
+def test_a_school_prepares_the_next_year_and_finishes_this_one(open_app) -> None:
     ines = open_app("A").sign_in("ines")
     session = ines.window.session
-    autumn, spring, summer = three_terms(date.today())
-    ines.run(session.send(TermsSave((autumn, replace(spring, year="Typo"), summer)), label=""))
-    ines.wait_for_text("Confirm the school's years")
-    (prompt,) = (item for item in ines.run(load_inbox(session)) if item.kind is InboxKind.YEAR_SETUP)
-    ines.window.shell.context.open_inbox_item(prompt)
-    ines.wait_for_text("The school year This year overlaps Typo.")
-    ines.press("year_setup.correct")
-    ines.type("term_years.1", "This year")
-    ines.press("term_years.ok")
-    ines.wait_until(ines.find("year_setup.ok").isEnabled)
-    assert ines.run(load_years(session)) == []
-    assert find_label_problems(ines.dialog("year_setup")) == []
-    ines.press("year_setup.ok")
+    _autumn, spring, _summer = ines.run(define_terms(session))
+    ines.window.shell.navigate(Route("school_settings"))
+    ines.press("settings.terms")
 
     ines.find("terms.holidays").setPlainText(spring.first_day.isoformat())
     ines.press("terms.next_year")

@@ -2,13 +2,15 @@
 
 from lms_desktop.client.courses.course import archive_course, create_course, enrol
 from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.records import save_record
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.rewrap import RewrapRequest
+from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.lab import Classroom
 from tests.support.gradebook import paste, release
-from tests.support.terms import define_terms, save_old_override
+from tests.support.terms import define_terms
 from tests.web.phone import Phone, with_phone
 
 
@@ -21,8 +23,10 @@ def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Cla
     async def scenario(phone: Phone) -> None:
         autumn, *_later = await define_terms(classroom.admin)
         await paste(classroom, "15")
-        await save_old_override(
-            classroom.instructor, classroom.course, autumn.id, classroom.students[0].person.number, 2000
+        mia_id = classroom.students[0].person.number
+        draft = TermDraft("20%", "")
+        await save_record(
+            classroom.instructor, draft, course=classroom.course, student=mia_id, slot=autumn.id
         )
         await release(classroom, classroom.assignment)
         form = (await create_course(classroom.instructor, Course("Form 8B", "", ""))).record_id

@@ -118,7 +118,6 @@ async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> 
     Marks of students who were not enrolled on that day would never count, and are not stored.
 
     Raises:
-        FeatureUnavailableError: The school does not have attendance yet.
         CommandRejectedError: The user is not an instructor of the course, or it is archived.
     """
     course = register.course

@@ -270,7 +270,7 @@ async def load_recent_attendance(
     `RECENT_LESSONS` lessons, earlier lessons are not decrypted. Rely only on `AttendanceSummary.recent`,
     because the totals may be incomplete.
     """
-    if not (course.is_staff):
+    if not course.is_staff:
         return {}
     newest = await session.query(list_last_lessons, course.course, RECENT_LESSONS)
     start = max(first, LessonKey.from_slot(newest[-1].slot).day) if len(newest) == RECENT_LESSONS else first

@@ -110,8 +110,12 @@ async def save_cohort(
     """
     for start in range(0, max(len(added), len(removed), 1), MAX_STUDENTS_PER_COMMAND):
         part = slice(start, start + MAX_STUDENTS_PER_COMMAND)
-        kind = CohortCreate if cohort is None else CohortSave
-        command = kind(cohort, title, tuple(sorted(added)[part]), tuple(sorted(removed)[part]), year)
+        joining = tuple(sorted(added)[part])
+        command: CohortCreate | CohortSave
+        if cohort is None:
+            command = CohortCreate(title, joining, year)
+        else:
+            command = CohortSave(cohort, title, joining, tuple(sorted(removed)[part]))
         sent = await session.send(command, label=_("Save class"))
         cohort = cohort or sent.record_id
     assert cohort is not None

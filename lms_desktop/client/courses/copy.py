@@ -520,7 +520,7 @@ class _CourseCopy:
         return self._failures
 
     async def _keep_default_weighting(self) -> None:
-        """Make the copy of an older course without a saved scheme add up points, as that course does."""
+        """Make the copy add up points if its source does so by default, having been created in no year."""
         replaces, scheme = await load_latest_scheme(self._session, self._course)
         saved, original = await load_latest_scheme(self._session, self._plan.source)
         if replaces is None and saved is None and scheme.weighted_by_term and not original.weighted_by_term:

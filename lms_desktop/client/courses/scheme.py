@@ -22,8 +22,8 @@ async def load_scheme(session: Session, course: int) -> GradingScheme:
 async def load_default_scheme(session: Session, course: int) -> GradingScheme:
     """Return the scheme that a course has until one is saved.
 
-    Its late policy follows the school's clock and excuses granted time, unless the course is older than these
-    settings. A course that was created in a school year also averages its terms and skips school holidays.
+    Its late policy follows the school's clock and excuses granted time. A course that was created in a
+    school year also averages its terms and skips school holidays.
     """
     rows = await session.query(get_late_default, course)
     if not rows:

@@ -54,7 +54,6 @@ async def save_terms(
     """Add, change, delete or restore terms with `save_calendar`, and raise like it.
 
     The years that the terms name are added or fitted to them, and a year that loses its last term is deleted.
-    A school that has yet to confirm its years gets none.
     """
     await settle_outbox(session)
     saved_years = await load_years(session)

@@ -78,13 +78,6 @@ async def _today(session: Session) -> int:
     return to_local(await session.now_ms(), session.zone).toordinal()
 
 
-async def needs_year_setup(session: Session) -> bool:
-    """Return whether the school has terms from an earlier release, but has not confirmed its years."""
-    if await load_years(session):
-        return False
-    return any(not term.deleted for term in await session.query(list_terms))
-
-
 def match_year(years: Sequence[SchoolYear], name: str) -> SchoolYear | None:
     """Return the year with this name, in which a hyphen can stand for a dash."""
     exact = [year for year in years if year.name == name]
@@ -226,7 +219,7 @@ async def save_calendar(
         default = None
         if all(year.finished for year in saved_years):
             default = current_year(all_years, await _today(session))
-        command = CalendarSave(changed_years, changed_terms, tuple(removed), (), default.id if default else 0)
+        command = CalendarSave(changed_years, changed_terms, tuple(removed), default.id if default else 0)
         await commit(session, await session.send(command, label=_("School calendar")))
     elif changed_terms:
         await commit(session, await session.send(TermsSave(changed_terms), label=_("School calendar")))

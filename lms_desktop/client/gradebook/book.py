@@ -39,7 +39,7 @@ MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
 @dataclass(frozen=True, slots=True)
 class GradeItem:
-    """A gradebook column: an assignment, a manual column, or the override of a term's or the final total.
+    """A gradebook column: an assignment, a manual column, or the override of the final total.
 
     Archived and deleted columns count for nothing, and are loaded only for previews and histories.
     """
@@ -50,7 +50,6 @@ class GradeItem:
     assignment: AssignmentRow | None = None
     scale: PointScale = UNSCALED
     archived: bool = False
-    is_term_override: bool = False
 
     @property
     def is_visible(self) -> bool:
@@ -80,7 +79,7 @@ class GradeItem:
 
     @property
     def is_override(self) -> bool:
-        return self.is_term_override or self.id == FINAL_OVERRIDE
+        return self.id == FINAL_OVERRIDE
 
     @property
     def due_day(self) -> date | None:
@@ -206,10 +205,10 @@ class Gradebook:
 
     Attributes:
         scheme_record: The ID of the saved scheme, or None for the default.
-        columns: Assignments by due date, then manual columns, an override per term, and the final override.
+        columns: Assignments by due date, then manual columns, and the final override.
         include_drafts: Totals count unreleased grades.
         terms: The terms that apply to the course, in date order.
-        period: Set by `narrow_to_term`. Then `terms` is empty, and the last column is that term's override.
+        period: Set by `narrow_to_term`. Then `terms` is empty, and there is no column for the final override.
         holidays: Those of the course's school years.
     """
 
@@ -229,13 +228,13 @@ class Gradebook:
 
     @property
     def items(self) -> tuple[GradeItem, ...]:
-        """The assignment and manual columns, without the trailing columns that override totals."""
-        return self.columns[: -len(self.terms) - 1]
+        """The assignment and manual columns, without the final override."""
+        return self.columns if self.period else self.columns[:-1]
 
     @property
     def overrides(self) -> tuple[GradeItem, ...]:
-        """The last columns, in which staff can override each term's total and the final total."""
-        return self.columns[-len(self.terms) - 1 :]
+        """The columns after `items`: the final override, unless the gradebook is narrowed to a term."""
+        return self.columns[len(self.items) :]
 
     @property
     def is_weighted_by_term(self) -> bool:
@@ -321,7 +320,7 @@ def total_line(book: Gradebook, line: GradebookLine) -> GradebookLine:
         unreadable = _has_unreadable(marks) or any(term.unreadable for term in terms)
     else:
         total = compute_total(book.scheme, entries)
-        unreadable = _has_unreadable([*marks[: len(entries)], marks[-1]])
+        unreadable = _has_unreadable(marks)
     return line._replace(total=total, override=marks[-1].points, unreadable=unreadable, terms=terms)
 
 
@@ -332,14 +331,14 @@ def _total_terms(
     issued_totals: Sequence[IssuedTotal],
 ) -> tuple[TermTotal, ...]:
     totals = []
-    for term, override in zip(book.terms, marks[len(entries) : -1], strict=True):
+    for term in book.terms:
         members = book.term_members[term.id]
         total = compute_total(book.scheme, [entries[number] for number in members])
-        unreadable = _has_unreadable([*(marks[number] for number in members), override])
+        unreadable = _has_unreadable([marks[number] for number in members])
         issued = next((own for own in issued_totals if own.term == term.id), None)
         if issued is not None:
             unreadable = issued.unreadable
-        totals.append(TermTotal(term.id, members, total, override.points, unreadable, issued))
+        totals.append(TermTotal(term.id, members, total, unreadable, issued))
     return tuple(totals)
 
 

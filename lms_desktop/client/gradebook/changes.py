@@ -126,8 +126,7 @@ def _total_text(book: Gradebook, line: GradebookLine) -> str:
 
 def _grade_texts(book: Gradebook, line: GradebookLine) -> dict[int, str]:
     assert line.total is not None
-    texts = {term.term: format_percent(term.override) for term in line.terms}
-    texts[book.columns[-1].id] = format_percent(line.override)
+    texts = {book.columns[-1].id: format_percent(line.override)}
     for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False):
         mark = cell.released
         text = f"{format_points(part.earned)} / {format_points(item.points)}"

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import find_queued_override, set_exemption
-from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.name_matching import PersonMatcher
@@ -72,14 +71,6 @@ def mark_text(mark: GradeMark) -> str:
     return "" if mark.points is None else format_points(mark.points)
 
 
-def _explain_refusal(book: Gradebook, item: GradeItem, text: str) -> str:
-    if not book.can_edit(item):
-        return _("You cannot change this column.")
-    if item.is_term_override and text:
-        return _("Override a term grade under Term grades. Here you can only clear an earlier override.")
-    return ""
-
-
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
     """Parse the text of a cell: points, Complete, Incomplete, EX (exempt) or a blank.
 
@@ -89,8 +80,8 @@ def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> 
     item = book.columns[column]
     text = plain_digits(text).strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
-    if refusal := _explain_refusal(book, item, text):
-        return edit._replace(error=refusal)
+    if not book.can_edit(item):
+        return edit._replace(error=_("You cannot change this column."))
     if item.is_override:
         for step in book.scheme.scale:
             if fold_scale_label(step.label) == fold_scale_label(text):
@@ -228,7 +219,7 @@ async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> N
     current = {row.slot: row for row in rows}.get(edit.item.id)
     if current is not None and current.item != edit.before.record and current.author != session.person.number:
         raise _changed_by(current.author_name)
-    kind = manual_grade_type(edit.item.id, is_term=edit.item.is_term_override)
+    kind = manual_grade_type(edit.item.id)
     content = kind(edit.mark.points, edit.mark.exempt, edit.item.scale)
     replaces = current.item if current else None
     await save_record(
@@ -299,7 +290,7 @@ def _changed_by(name: str) -> InvalidInputError:
 async def release_manual_grades(
     session: Session, *, course: int, item: int, students: Collection[int] | None = None
 ) -> int:
-    """Release the drafts of a manual column, or the overrides of a term's or the final total.
+    """Release the drafts of a manual column, or the overrides of the final total.
 
     Args:
         students: Release only theirs. By default, everyone's.
@@ -312,8 +303,7 @@ async def release_manual_grades(
         for member in await session.query(list_members, course, former=True)
         if students is None or member.person in students
     }
-    is_term = any(term.id == item for term in await load_terms(session))
-    records = await load_records(session, manual_grade_type(item, is_term=is_term), course=course, slot=item)
+    records = await load_records(session, manual_grade_type(item), course=course, slot=item)
     drafts = [
         record.row for record in records if not record.row.is_released and record.row.student in members
     ]

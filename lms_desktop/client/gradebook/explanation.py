@@ -165,10 +165,7 @@ def explain_total(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]
         value = _("No term counts yet") if book.is_weighted_by_term else _("No released grades yet")
     steps.append((_("Calculated total"), value))
     if line.override is not None:
-        name = (
-            _("Term grade set by the instructor") if book.period else _("Final grade set by the instructor")
-        )
-        steps.append((name, format_total(scheme, line.override)))
+        steps.append((_("Final grade set by the instructor"), format_total(scheme, line.override)))
     if line.issued is not None:
         steps.append((_("Issued term grade"), format_result(scheme, line)))
     return steps if book.is_weighted_by_term else steps + format_term_totals(book, line)

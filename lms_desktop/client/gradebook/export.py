@@ -20,7 +20,7 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import encode_csv
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeMark, grade_label
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeMark, grade_label
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros, require_no_false_zeros
 from lms_desktop.client.gradebook.terms import describe_period, term_name
@@ -106,7 +106,8 @@ def _own_rows(book: Gradebook) -> Iterator[SheetRow]:
         total = line.total
         assert total is not None
         sums = (*(category.percent for category in total.categories), total.earned, total.possible)
-        override = line.cells[-1].latest if book.include_drafts else line.cells[-1].released
+        final = GradebookCell() if book.period else line.cells[-1]
+        override = final.latest if book.include_drafts else final.released
         yield [
             line.username,
             line.name,

@@ -28,7 +28,6 @@ from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.gradebook.grade_transfers import (
-    GradeOffer,
     MappedItem,
     OfferClosed,
     OfferedGrade,
@@ -130,7 +129,7 @@ async def offer_grades(
     """Offer the grades from `list_offerable`, or those in `items`, to the instructors of the course `target`.
 
     Args:
-        extra_time: Also offer the student's extra time, if the school supports `TransferOffer`.
+        extra_time: Also offer the student's extra time.
 
     Raises:
         InvalidInputError: There is nothing to offer.
@@ -141,10 +140,11 @@ async def offer_grades(
     percent = 0
     if extra_time:
         percent = await load_extra_percent(session, course=course, student=student)
-    offer: GradeOffer = TransferOffer(offered, percent)
     if not (offered or percent):
         raise InvalidInputError(_("Select at least one released grade."))
-    return await save_record(session, offer, course=course, student=student, slot=target)
+    return await save_record(
+        session, TransferOffer(offered, percent), course=course, student=student, slot=target
+    )
 
 
 async def list_offers(session: Session, *, course: int | None = None) -> list[OfferRow]:
@@ -163,8 +163,7 @@ async def open_offer(session: Session, row: OfferRow) -> GradeTransfer:
     book = await load_gradebook(session, course=row.course, student=row.student)
     records = await session.query(get_records, (row.offer,), row.course)
     await _require_open(session, row)
-    kind = TransferOffer if records[0].type == TransferOffer.TYPE else GradeOffer
-    offer = await session.decryptor.decrypt_as_staff(records[0], kind)
+    offer = await session.decryptor.decrypt_as_staff(records[0], TransferOffer)
     saved = await load_record(
         session, TransferMapping, course=row.course, student=row.student, slot=row.source
     )
@@ -173,7 +172,7 @@ async def open_offer(session: Session, row: OfferRow) -> GradeTransfer:
         mapping = {pair.source: pair.target for pair in saved.content.items if pair.target in columns}
     else:
         mapping = _match_titles(offer.grades, book)
-    percent = offer.extra_percent if isinstance(offer, TransferOffer) else 0
+    percent = offer.extra_percent
     if percent and percent <= await load_extra_percent(session, course=row.course, student=row.student):
         percent = 0
     return GradeTransfer(row, offer.grades, book, mapping, percent)
@@ -279,6 +278,7 @@ async def accept_offer(
         elif edit.item.assignment is None:
             released.append(await _release_manual_grade(session, row, edit))
     percents = {row.student: transfer.extra_percent} if transfer.extra_percent else {}
+    # It is saved even if nothing changes, so that the ledger does not show who has extra time.
     await set_extra_time(session, row.course, percents)
     await close_offer(session, row, released)
 

@@ -31,7 +31,7 @@ from lms_desktop.client.gradebook.book import (
     calculate_line,
 )
 from lms_desktop.client.gradebook.issued_totals import load_issued_totals
-from lms_desktop.client.gradebook.terms import select_course_terms, term_name
+from lms_desktop.client.gradebook.terms import select_course_terms
 from lms_desktop.client.grading.grading_list import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
 from lms_desktop.client.records import LoadedRecord, load_records
@@ -54,7 +54,6 @@ from lms_desktop.school.gradebook.gradebook import (
     list_read_counts,
     list_submission_times,
 )
-from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
@@ -194,7 +193,7 @@ class GradebookLoader:
         else:
             today = None if course_row.archived else to_local(now_ms(), session.zone).date()
             terms = select_course_terms(school_terms, columns, scheme, today=today)
-        columns += _override_columns(terms)
+        columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
         )
@@ -449,19 +448,6 @@ class GradebookLoader:
         rows = await self._session.query(list_submissions_by_id, tuple(required))
         lists = await load_file_lists(self._session, rows)
         return {number: find_missing_files(required[number], files) for number, files in lists.items()}
-
-
-def _override_columns(terms: Sequence[SchoolTerm]) -> list[GradeItem]:
-    columns = [
-        GradeItem(
-            _("{term} override").format(term=term_name(terms, term)),
-            MAX_OVERRIDE,
-            GradeItemRule(term.id, None),
-            is_term_override=True,
-        )
-        for term in terms
-    ]
-    return [*columns, GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None))]
 
 
 def manual_mark(grade: ManualGrade) -> GradeMark:

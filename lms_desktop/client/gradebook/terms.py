@@ -28,7 +28,7 @@ class PeriodResult(NamedTuple):
     unreadable: bool = False
 
 
-def years_with_work(
+def _years_with_work(
     terms: Sequence[SchoolTerm], items: Sequence[GradeItem], scheme: GradingScheme
 ) -> set[str]:
     """Return the names of the school years in which a course has an item or a term's weight."""
@@ -45,7 +45,7 @@ def select_course_terms(
     *,
     today: date | None,
 ) -> tuple[SchoolTerm, ...]:
-    """Return the terms of a course that belongs to no school year: those of its `years_with_work`.
+    """Return the terms of a course that belongs to no school year: those of its `_years_with_work`.
 
     If there is no such year, the result is the first school year that has not ended by today or by the
     course's last due date, whichever is later.
@@ -57,7 +57,7 @@ def select_course_terms(
     if not terms:
         return ()
     visible = [item for item in items if item.is_visible]
-    years = years_with_work(terms, items, scheme)
+    years = _years_with_work(terms, items, scheme)
     if not years and today is not None:
         latest = max([today, *filter(None, (item.due_day for item in visible))])
         remaining = [term for term in terms if term.last_day >= latest]
@@ -106,11 +106,6 @@ def describe_undecided(book: Gradebook) -> str:
     return " ".join(sentences)
 
 
-def term_columns(book: Gradebook, term: SchoolTerm) -> tuple[int, ...]:
-    """Return the indexes in `book.columns` of a term's items, and last of the override of its total."""
-    return *book.term_members[term.id], len(book.items) + book.terms.index(term)
-
-
 def narrow_to_term(book: Gradebook, term: int | None) -> Gradebook:
     """Return a fully loaded gradebook with only the columns and totals of one term, given by its ID.
 
@@ -119,7 +114,7 @@ def narrow_to_term(book: Gradebook, term: int | None) -> Gradebook:
     period = next((own for own in book.terms if own.id == term), None)
     if period is None:
         return book
-    numbers = term_columns(book, period)
+    numbers = book.term_members[period.id]
 
     def narrow(line: GradebookLine) -> GradebookLine:
         own = line.terms[book.terms.index(period)]
@@ -127,7 +122,7 @@ def narrow_to_term(book: Gradebook, term: int | None) -> Gradebook:
         return line._replace(
             cells=cells,
             total=own.total,
-            override=own.override,
+            override=None,
             unreadable=own.unreadable,
             terms=(),
             issued=own.issued,

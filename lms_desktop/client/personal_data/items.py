@@ -38,12 +38,11 @@ from lms_desktop.school.audit.personal_data import PersonalItemRow, list_persona
 from lms_desktop.school.discussions.posts import TopicPostContent
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.gradebook.grade_transfers import (
-    GradeOffer,
     OfferClosed,
     TransferMapping,
     TransferOffer,
 )
-from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade, TermOverride
+from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.grading.regrade_requests import RegradeReply, RegradeRequest
 from lms_desktop.school.paper.decisions import ScriptDecision
@@ -201,16 +200,14 @@ async def _manual_grade(
 async def _total_override(
     export: StudentCourseExport, item: PersonalItem[ManualGrade], entry: ArchiveEntry
 ) -> None:
-    entry.title = await _term_name(export, item.row)
     entry.add(_("Grade"), format_percent(item.content.points))
 
 
-async def _offer(export: StudentCourseExport, item: PersonalItem[GradeOffer], entry: ArchiveEntry) -> None:
+async def _offer(export: StudentCourseExport, item: PersonalItem[TransferOffer], entry: ArchiveEntry) -> None:
     for grade in item.content.grades:
         score = f"{format_points(grade.points)} / {format_points(grade.maximum)}"
         entry.add(grade.title, _("Exempt") if grade.points is None else score)
-    if isinstance(item.content, TransferOffer):
-        entry.add(_("Extra time"), format_percent(item.content.extra_percent * 100))
+    entry.add(_("Extra time"), format_percent(item.content.extra_percent * 100))
 
 
 async def _term_grade(
@@ -295,8 +292,6 @@ ITEM_EXPORTERS: Final = {
         ItemExporter(PracticeResults, _practice),
         ItemExporter(ManualGrade, _manual_grade),
         ItemExporter(FinalOverride, _total_override),
-        ItemExporter(TermOverride, _total_override),
-        ItemExporter(GradeOffer, _offer),
         ItemExporter(TransferOffer, _offer),
         ItemExporter(TermDraft, _term_grade, has_history=False),
         ItemExporter(TutorComment, _term_grade, has_history=False),

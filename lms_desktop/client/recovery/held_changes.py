@@ -34,7 +34,7 @@ from lms_desktop.school.audit.held_changes import (
     is_grading_or_attendance,
     list_held_changes,
 )
-from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade, TermOverride
+from lms_desktop.school.gradebook.gradebook import FinalOverride, ManualColumn, ManualGrade
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -265,9 +265,7 @@ def _describe(content: object) -> Iterator[tuple[str, str]]:
             yield _("Feedback"), content.feedback
             files = content.returned.files if content.returned else ()
             yield _("Files"), ", ".join(file.name for file in files)
-        case (
-            FinalOverride(points=int(percent), exempt=False) | TermOverride(points=int(percent), exempt=False)
-        ):
+        case FinalOverride(points=int(percent), exempt=False):
             yield _("Grade"), _("{number}%").format(number=format_points(percent))
         case ManualGrade():
             yield _("Grade"), _("Exempt") if content.exempt else _format_optional(content.points)

@@ -23,7 +23,7 @@ from lms_desktop.protocol.local import CountOrphans
 from lms_desktop.protocol.peers import OrphanDetails
 from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
 from lms_desktop.school.audit.audit import AuditRow
-from lms_desktop.school.cohorts.cohorts import CohortSave
+from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortSave
 from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave
 from lms_desktop.school.courses.overrides import Override
@@ -172,7 +172,7 @@ def walk_values(value: object) -> Iterator[object]:
 
 def _named_members(command: Command) -> tuple[int, ...]:
     match command:
-        case CohortSave():
+        case CohortCreate() | CohortSave():
             return command.added
         case RolloverSave():
             return tuple(each.student for each in command.students)

@@ -1,7 +1,7 @@
 """Completes a card's table with its means and position, and compares it with a signed card."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -12,7 +12,6 @@ from lms_desktop.school.report_cards.cards import (
     CardMark,
     CardPosition,
     CardSubject,
-    CardTable,
     CardText,
     SubjectMarks,
 )
@@ -39,42 +38,22 @@ def build_marks(
     issued = [report for report in reports if report]
     current = reports[-1]
     year = CardMark()
-    # The year's total in an older report still includes the figure that its override replaced.
-    if shows_year and current and (current.typed_total or not current.override):
+    if shows_year and current:
         year = convert_total(style, current.figures.year)
     coefficient = issued[-1].coefficient if issued and style.uses_coefficients else DEFAULT_COEFFICIENT
     return SubjectMarks(course_id, tuple(report_mark(style, report) for report in reports), year, coefficient)
 
 
-def with_table(text: CardText) -> CardText:
-    """Return `text`, with a table of this term in the default style if it predates rules version 3."""
-    if text.table is not None:
-        return text
-    style = CardStyle()
-    subjects = []
-    for subject in text.subjects:
-        report = TermReport(0, subject.figures, subject.override, "") if subject.figures else None
-        subjects.append(replace(subject, marks=build_marks(style, 0, [report], shows_year=True)))
-    return replace(text, subjects=tuple(subjects), table=CardTable(style, (text.term,)))
-
-
-def without_table(text: CardText) -> CardText:
-    """Return the part of `text` that apps on rules version 2 can read."""
-    return replace(
-        text, subjects=tuple(replace(subject, marks=None) for subject in text.subjects), table=None
-    )
-
-
 def table_rows(text: CardText) -> list[tuple[CardSubject, SubjectMarks]]:
     """Return the rows of a card's table: this term's subjects, and then those of earlier terms only."""
-    subjects = (*text.subjects, *(text.table.former_subjects if text.table else ()))
-    return [(subject, subject.marks) for subject in subjects if subject.marks]
+    subjects = (*text.subjects, *text.table.former_subjects)
+    return [(subject, subject.marks) for subject in subjects]
 
 
 def term_mean(text: CardText) -> CardMark:
-    """Return the mean of this term's marks, or a blank for a card without a table."""
+    """Return the mean of this term's marks."""
     marks = [(own.current, own.coefficient) for _subject, own in table_rows(text)]
-    return weighted_mean(text.table.style, marks) if text.table else CardMark()
+    return weighted_mean(text.table.style, marks)
 
 
 def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[int, CardText]:
@@ -87,7 +66,6 @@ def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[i
     incomplete = set()
     for text in texts.values():
         for subject in text.subjects:
-            assert subject.marks is not None
             marks[subject.marks.course].append(subject.marks.current)
             if subject.figures is None:
                 incomplete.add(subject.marks.course)
@@ -96,7 +74,6 @@ def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[i
     positions = _rank(texts) if style.shows_position and not incomplete else {}
     completed = {}
     for student, text in texts.items():
-        assert text.table is not None
         subjects = tuple(_with_class_mean(subject, class_means) for subject in text.subjects)
         table = replace(text.table, position=positions.get(student))
         completed[student] = replace(text, subjects=subjects, table=table)
@@ -105,7 +82,7 @@ def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[i
 
 def _with_class_mean(subject: CardSubject, means: Mapping[int, CardMark]) -> CardSubject:
     marks = subject.marks
-    return replace(subject, marks=marks and replace(marks, class_mean=means.get(marks.course, CardMark())))
+    return replace(subject, marks=replace(marks, class_mean=means.get(marks.course, CardMark())))
 
 
 def _rank(texts: Mapping[int, CardText]) -> dict[int, CardPosition]:
@@ -121,18 +98,18 @@ def _rank(texts: Mapping[int, CardText]) -> dict[int, CardPosition]:
     }
 
 
-def issued_content(subject: CardSubject) -> object:
+def issued_content(subject: CardSubject | TermReport) -> object:
     """Return what a subject's teacher issued, which depends on no name and no setting of the school."""
     return subject.figures, subject.override, subject.comment
 
 
-def has_same_grades(signed: CardText, current: CardText) -> bool:
-    """Return whether two cards have the same issued grades. In a closed term, nothing else matters."""
+def has_same_grades(signed: CardText, current: Iterable[CardSubject | TermReport]) -> bool:
+    """Return whether a card has exactly the `current` grades. In a closed term, nothing else matters."""
 
-    def grades(text: CardText) -> Counter[object]:
-        return Counter(issued_content(subject) for subject in text.subjects if subject.figures)
+    def grades(subjects: Iterable[CardSubject | TermReport]) -> Counter[object]:
+        return Counter(issued_content(subject) for subject in subjects if subject.figures)
 
-    return grades(signed) == grades(current)
+    return grades(signed.subjects) == grades(current)
 
 
 def has_same_table(signed: CardText, current: CardText, other_class_terms: Collection[int] = ()) -> bool:
@@ -142,7 +119,7 @@ def has_same_table(signed: CardText, current: CardText, other_class_terms: Colle
         other_class_terms: The indexes of the terms that the student spent in another class. Only some
             signers can read them, so each is compared only if both cards show it.
     """
-    if signed.table is None or current.table is None or signed.table.style != current.table.style:
+    if signed.table.style != current.table.style:
         return True
     ignored = set(other_class_terms) - (_shown_terms(signed) & _shown_terms(current))
     old, new = (_marks_without(text, ignored) for text in (signed, current))
@@ -172,26 +149,18 @@ def is_up_to_date(signed: CardText, current: CardText, other_class_terms: Collec
 
     return (
         facts(signed) == facts(current)
-        and has_same_grades(signed, current)
+        and has_same_grades(signed, current.subjects)
         and has_same_table(signed, current, other_class_terms)
     )
 
 
 def find_subject(signed: CardText, subject: CardSubject) -> CardSubject | None:
-    """Return a subject's row in an earlier card. Without a table, its title or else its content decides."""
-    if signed.table and subject.marks:
-        matches = [old for old in signed.subjects if old.marks and old.marks.course == subject.marks.course]
-    else:
-        matches = [old for old in signed.subjects if old.title == subject.title]
-        if len(matches) != 1 and subject.figures:
-            matches = [old for old in signed.subjects if issued_content(old) == issued_content(subject)]
-    return matches[0] if len(matches) == 1 else None
+    """Return a subject's row in an earlier card, if it has one."""
+    return next((old for old in signed.subjects if old.marks.course == subject.marks.course), None)
 
 
 def _signed_class_means(signed: CardText, current: CardText) -> dict[int, CardMark]:
     """Return the class means of `signed` by course ID, unless `current` is on another scale."""
-    if signed.table is None or current.table is None:
-        return {}
     old = signed.table.style
     new = current.table.style
     if not new.shows_class_means or (old.scale, old.levels) != (new.scale, new.levels):
@@ -234,7 +203,7 @@ def apply_corrections(signed: CardText, current: CardText) -> CardText:
         elif subject.figures:
             subjects.append(subject)
     subjects.sort(key=lambda subject: fold_text(subject.title))
-    table = current.table
-    if table and signed.table:
-        table = replace(table, student_number=signed.table.student_number, next_term=signed.table.next_term)
+    table = replace(
+        current.table, student_number=signed.table.student_number, next_term=signed.table.next_term
+    )
     return replace(signed, subjects=tuple(subjects), comment=current.comment, table=table)

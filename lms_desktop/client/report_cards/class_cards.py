@@ -152,7 +152,6 @@ class CardLayout:
     Attributes:
         next_term: The first day of the following term, as an ordinal.
         shows_year: False in the first of several terms, where the year's total would repeat the term's.
-        can_store_table: The school's rules version has `CardText.table`.
     """
 
     style: CardStyle
@@ -160,7 +159,6 @@ class CardLayout:
     earlier: tuple[EarlierTerm, ...]
     next_term: int | None
     shows_year: bool
-    can_store_table: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +194,7 @@ class CardSheet:
         """Return whether a student's card stays as it is until a teacher corrects one of its grades."""
         if not (self.is_closed and line.card and line.is_sealed):
             return False
-        return card_table.has_same_grades(line.card.content.text, self._texts[line.student])
+        return card_table.has_same_grades(line.card.content.text, self._texts[line.student].subjects)
 
     def comment(self, line: CardLine) -> ReportText:
         """Return the tutor's comment as it is typed."""
@@ -214,7 +212,7 @@ class CardSheet:
         if line.card and self.layout.style.shows_class_means:  # even if unreleased: it may be on paper
             new_grades = self._count_grades_since(line.card.row.timestamp)
             text = card_table.keep_class_means(line.card.content.text, text, new_grades)
-        return text if self.layout.can_store_table else card_table.without_table(text)
+        return text
 
     def _count_grades_since(self, time: int) -> Counter[int]:
         """Return how many of each course's marks were added or changed after `time` (Unix ms)."""
@@ -234,7 +232,7 @@ class CardSheet:
         reports = [*(term.report(line.student, course_id) for term in layout.earlier), report]
         marks = card_table.build_marks(layout.style, course_id, reports, shows_year=layout.shows_year)
         if report is None:
-            return CardSubject(title, teachers, marks=marks)
+            return CardSubject(title, teachers, None, "", "", marks)
         return CardSubject(title, cell.author_name, report.figures, report.override, report.comment, marks)
 
     def _build_text(self, line: CardLine) -> CardText:
@@ -268,7 +266,7 @@ class CardSheet:
             attendance=line.attendance,
             comment="",
             table=table,
-            days_in_class=line.days_in_class if self.layout.can_store_table else (),
+            days_in_class=line.days_in_class,
         )
 
     def obstacle(self, line: CardLine) -> str:
@@ -311,8 +309,7 @@ class CardSheet:
         """Return whether a student's card stands, but would get other settings if it were signed anew."""
         if self.is_closed or not (line.card and line.can_sign) or self.state(line) is CardState.OUT_OF_DATE:
             return False
-        table = line.card.content.text.table
-        return (table.style if table else CardStyle()) != self.layout.style
+        return line.card.content.text.table.style != self.layout.style
 
     def describe_unreadable_terms(self, lines: Sequence[CardLine]) -> str:
         """Return a warning if new cards for these students would lack an earlier term's marks, or ""."""
@@ -327,14 +324,6 @@ class CardSheet:
     def count_missing(self, course: int) -> int:
         """Return for how many current students a course's grade is missing."""
         return sum(course in line.missing for line in self.lines if line.can_sign)
-
-
-def new_cards_count_excused(session: Session) -> bool:
-    """Return `ReportCard.counts_excused` for a card that is signed now.
-
-    It stays true until every computer is updated, because an older app would contradict the card's PDF.
-    """
-    return False
 
 
 async def _load_cells(
@@ -549,7 +538,6 @@ async def _load_layout(session: Session, course_id: int, term: SchoolTerm, stude
         earlier=tuple(earlier),
         next_term=next((other.first for other in terms if other.first > term.last), None),
         shows_year=bool(before) or len(same_year) == 1,
-        can_store_table=True,
     )
 
 

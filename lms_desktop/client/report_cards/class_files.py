@@ -12,7 +12,7 @@ from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.reports import merge_reports
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.records import read_blob
-from lms_desktop.client.report_cards.card_table import term_mean, with_table
+from lms_desktop.client.report_cards.card_table import term_mean
 from lms_desktop.client.report_cards.signing import SignedCards
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -36,7 +36,6 @@ def _marks_by_heading(text: CardText) -> dict[str, SubjectMarks]:
     marks = {}
     seen: Counter[str] = Counter()
     for subject in text.subjects:
-        assert subject.marks is not None
         seen[subject.title] += 1
         heading = subject.title if seen[subject.title] == 1 else f"{subject.title} #{seen[subject.title]}"
         marks[heading] = subject.marks
@@ -53,17 +52,13 @@ def _with_coefficient(heading: str, column: Iterable[SubjectMarks]) -> str:
 
 
 def encode_marks(texts: Sequence[CardText]) -> bytes:
-    """Return a CSV file with each card's printed marks. A subject without a grade has an empty cell.
-
-    A card from before rules version 3 has no table, and therefore no mean.
-    """
-    marks = [_marks_by_heading(with_table(text)) for text in texts]
+    """Return a CSV file with each card's printed marks. A subject without a grade has an empty cell."""
+    marks = [_marks_by_heading(text) for text in texts]
     subjects = sorted({heading for own in marks for heading in own}, key=fold_text)
     headings = [_with_coefficient(key, (own[key] for own in marks if key in own)) for key in subjects]
     rows = []
     for text, own in zip(texts, marks, strict=True):
-        table = with_table(text).table
-        assert table is not None
+        table = text.table
         mean = term_mean(text)
         summary = (_cell(mean), mean.out_of or None, table.position.place if table.position else None)
         cells = [_cell(own[key].current) if key in own else None for key in subjects]

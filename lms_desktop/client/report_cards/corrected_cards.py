@@ -1,7 +1,5 @@
 """Finds the signed cards that are older than one of their grades, as after a resit."""
 
-from msgspec.structs import replace
-
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.records import decrypt_records
@@ -11,7 +9,6 @@ from lms_desktop.client.session import Session
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import get_records
 from lms_desktop.school.report_cards.cards import (
-    CardSubject,
     CorrectedCardRow,
     ReportCard,
     list_corrected_cards,
@@ -39,13 +36,9 @@ async def _has_other_grades(session: Session, row: CorrectedCardRow) -> bool:
     received = await session.query(list_received_reports, row.course, row.term)
     records = await session.query(get_records, tuple(each.item for each in received), row.course)
     reports = await decrypt_reports(session, [each for each in records if each.student == row.student])
-    subjects = tuple(
-        CardSubject("", "", report.figures, report.override, report.comment)
-        for report in reports
-        if isinstance(report, TermReport)
-    )
+    readable = [report for report in reports if isinstance(report, TermReport)]
     texts = [card.text for card in cards if isinstance(card, ReportCard)]
-    return any(not has_same_grades(text, replace(text, subjects=subjects)) for text in texts)
+    return any(not has_same_grades(text, readable) for text in texts)
 
 
 async def list_terms_with_newer_grades(session: Session, student: int) -> list[SchoolTerm]:

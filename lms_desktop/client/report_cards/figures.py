@@ -14,7 +14,7 @@ from lms_desktop.client.courses.years import load_course_years, terms_of
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem, calculate_line, total_line
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.terms import period_results, term_columns
+from lms_desktop.client.gradebook.terms import period_results
 from lms_desktop.client.report_cards.unresolved import (
     UnresolvedWork,
     list_unresolved,
@@ -95,8 +95,8 @@ def term_end(term: SchoolTerm, zone: str) -> int:
 async def load_report_terms(session: Session, course_id: int) -> list[SchoolTerm]:
     """Return the terms for which a course issues grades, or a class signs cards, in date order.
 
-    These are the terms of its school years, or all terms if it has no year. Release 0.2.0 let a class serve
-    several years, so any other term for which it already has grades or cards is included too.
+    These are the terms of its school years, or all terms if it has no year. A course can get its year
+    later, so any other term for which it already has grades or cards is included too.
     """
     terms = await load_terms(session)
     years = await load_course_years(session, await get_course(session, course_id))
@@ -125,12 +125,12 @@ def year_so_far(book: Gradebook, term: SchoolTerm, now: int) -> Gradebook:
     Otherwise each grade of the next term would make this term's reports out of date. The final override
     counts only in a year's last term. A course that continues over several years totals each separately.
     """
-    own = [other for other in book.terms if other.year == term.year or book.course.is_cumulative]
+    own = [other for other in book.terms if other.year == term.year]
     if not (own and book.course.years):
         own = list(book.terms)
     later = [other for other in own if other.first > term.last]
     outside = [other for other in book.terms if other not in own]
-    hidden = {number for other in (*later, *outside) for number in term_columns(book, other)}
+    hidden = {number for other in (*later, *outside) for number in book.term_members[other.id]}
     hidden |= {number for number, item in enumerate(book.items) if _term_before_break(book, item) in outside}
     if later:
         hidden.add(len(book.columns) - 1)

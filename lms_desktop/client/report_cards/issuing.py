@@ -131,7 +131,6 @@ class TermSheet:
         notes: Those of the warnings that concern the whole class.
         is_closed: The term is closed, so an issued grade changes only through `correct_grade`.
         coefficient: The course's current coefficient, in hundredths.
-        can_override_totals: The school's rules version has `TermReport.typed_total`.
     """
 
     course: CourseRow
@@ -145,7 +144,6 @@ class TermSheet:
     style: CardStyle
     is_closed: bool
     coefficient: int
-    can_override_totals: bool
 
     def is_final(self, line: TermLine) -> bool:
         """Return whether only a correction can change a student's grade."""
@@ -158,7 +156,7 @@ class TermSheet:
         """
         if line.latest and line.latest.override == override:
             return line.latest.typed_total
-        if not (override and self.can_override_totals):
+        if not override:
             return None
         return parse_override(override, self.style, self.figures.year_book.scheme)
 
@@ -387,7 +385,6 @@ async def load_term_sheet(
         style=style_row.style,
         is_closed=term.id in await load_closed_terms(session),
         coefficient=saved.content.coefficient if saved else DEFAULT_COEFFICIENT,
-        can_override_totals=True,
     )
 
 
@@ -576,8 +573,8 @@ async def _prepare_copy(
 async def share_issued_grades(session: Session, book: Gradebook) -> None:
     """Give a gradebook's students the copies of their issued grades that they lack.
 
-    A copy is missing if the grade was issued before rules version 3, or if issuing was interrupted. Nothing
-    is written while commands wait in the outbox, because the copies may be among them.
+    A copy is missing if issuing was interrupted. Nothing is written while commands wait in the
+    outbox, because the copies may be among them.
     """
     if not (book.terms and book.course.is_staff) or await session.pending():
         return

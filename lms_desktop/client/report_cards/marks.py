@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradingScheme, ScaleStep
+from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.gradebook.book import MAX_OVERRIDE
 from lms_desktop.client.gradebook.settings import fold_scale_label
@@ -22,7 +22,6 @@ _NUMBER: Final = re.compile(
     r"(?P<mark>-?\d+(?:[.,]\d*)?) ?(?:(?P<percent>[%٪])|/ ?(?P<out_of>[1-9]\d{0,3}))? ?(?:\((?P<label>.*)\))?"
 )
 """A grade as the screens write it: "14", "70%" or "14/20", perhaps followed by a level in brackets."""
-_PERCENTAGE: Final = re.compile(r"(\d{1,3}(?:[.,]\d{1,2})?) ?%", re.ASCII)
 
 
 def _divide(dividend: int, divisor: int) -> int:
@@ -96,14 +95,11 @@ def convert_grade(
 ) -> CardMark:
     """Return the mark for a term grade. The arguments are as in `TermReport`.
 
-    A typed word or level is printed as it is, without a number that the teacher did not give. An override
-    from before rules version 3 has no declared scale, so it counts as a number only if it is a percentage.
+    A typed word or level is printed as it is, without a number that the teacher did not give.
     """
-    if not override:
+    if typed_total is None:
         return convert_total(style, calculated)
-    if typed_total is None and (match := _PERCENTAGE.fullmatch(override)):
-        typed_total = ReportedTotal(parse_points(match[1], maximum=10 * HUNDRED_PERCENT))
-    if typed_total is None or typed_total.label == override:
+    if typed_total.label == override:
         return _word_mark(style, override)
     return convert_total(style, typed_total)
 

@@ -10,7 +10,6 @@ from contextlib import suppress
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.gradebook.terms import term_columns
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
@@ -60,7 +59,7 @@ async def _list_changes(
     book = (await GradebookLoader.open(session, course_id)).book
     if sheet.term not in book.terms:
         return []
-    items = {book.columns[number].id: book.columns[number] for number in term_columns(book, sheet.term)}
+    items = {book.columns[number].id: book.columns[number] for number in book.term_members[sheet.term.id]}
     assignments = tuple(item.assignment.assignment for item in items.values() if item.assignment)
     statuses = await session.query(list_gradebook_statuses, students, assignments, (), False)
     manual = await session.query(list_manual_grades, course_id, students)

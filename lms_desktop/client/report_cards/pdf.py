@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.page_blocks import cell, line, prose, row, typeset
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.report_cards.card_table import table_rows, term_mean, with_table
+from lms_desktop.client.report_cards.card_table import table_rows, term_mean
 from lms_desktop.client.report_cards.marks import weighted_mean
 from lms_desktop.client.report_cards.wording import (
     describe_missing,
@@ -62,32 +62,29 @@ class _MarkColumn(NamedTuple):
         return 1.5 + CHARACTER_WIDTH * min(max(word, 5, *map(len, self.cells)), 11)
 
 
-async def render_card(  # noqa: PLR0913
+async def render_card(
     text: CardText,
     code: int,
     signer: str,
     signed: int,
     zone: str,
     *,
-    counts_excused: bool = False,
     logo: bytes = b"",
     course_scales: Sequence[str] = (),
 ) -> bytes:
     """Return a card as an unsigned PDF, in the language of the enclosing `printout_language`.
 
-    `signed` is in Unix ms, `counts_excused` is as in `ReportCard`, and `logo` as in `CardStyleSet`.
+    `signed` is in Unix ms, and `logo` is as in `CardStyleSet`.
     `course_scales` is the result of `describe_course_scales`.
 
     Raises:
         InvalidInputError: This computer has no font for one of its characters.
         FileWriteError: The layout failed.
     """
-    text = with_table(text)
     table = text.table
-    assert table is not None
-    heading, *rows = _table_blocks(text, _columns(text, table, counts_excused=counts_excused))
+    heading, *rows = _table_blocks(text, _columns(text, table))
     blocks = [
-        _heading(text, table, logo) + _facts(text, table, counts_excused=counts_excused),
+        _heading(text, table, logo) + _facts(text, table),
         heading + rows[0],
         *rows[1:],
         _key(text, table, course_scales),
@@ -128,7 +125,7 @@ def _heading(text: CardText, table: CardTable, logo: bytes) -> str:
     return row(cell(image, 12, style), cell(school, 52, style), cell(title, 36, style))
 
 
-def _facts(text: CardText, table: CardTable, *, counts_excused: bool) -> str:
+def _facts(text: CardText, table: CardTable) -> str:
     def fact(name: str, value: str, style: str = _TEXT) -> str:
         return value and line(
             _("{name}: {value}").format(name=name, value=value), f"margin-top: 2px; {style}"
@@ -141,11 +138,11 @@ def _facts(text: CardText, table: CardTable, *, counts_excused: bool) -> str:
     term = fact(_("Dates"), format_term_dates(text))
     term += fact(_("Next term begins"), next_term)
     term += fact(_("Class position"), format_position(table.position))
-    attendance = fact(_("Attendance"), format_class_attendance(text, counts_excused=counts_excused))
+    attendance = fact(_("Attendance"), format_class_attendance(text))
     return row(cell(student, 44), cell("", 2), cell(term, 54)) + attendance
 
 
-def _columns(text: CardText, table: CardTable, *, counts_excused: bool) -> list[_MarkColumn]:
+def _columns(text: CardText, table: CardTable) -> list[_MarkColumn]:
     """Return this term's column, and those of the others that have any content."""
     style = table.style
     rows = table_rows(text)
@@ -181,19 +178,16 @@ def _columns(text: CardText, table: CardTable, *, counts_excused: bool) -> list[
         current,
         extra_column(_("Year so far"), [own.year for own in marks]),
         extra_column(_("Class mean"), [own.class_mean for own in marks]),
-        _MarkColumn(
-            _("Present"), [_attended(subject, counts_excused=counts_excused) for subject, _own in rows]
-        ),
+        _MarkColumn(_("Present"), [_attended(subject) for subject, _own in rows]),
     ]
     return [each for each in columns if each is current or any(each.cells)]
 
 
-def _attended(subject: CardSubject, *, counts_excused: bool) -> str:
+def _attended(subject: CardSubject) -> str:
     if subject.figures is None:
         return ""
     counts = subject.figures.attendance
-    lessons = counts.expected + counts.excused if counts_excused else counts.expected
-    return f"{counts.attended}/{lessons}" if lessons else ""
+    return f"{counts.attended}/{counts.expected}" if counts.expected else ""
 
 
 def _table_blocks(text: CardText, columns: Sequence[_MarkColumn]) -> list[str]:
@@ -252,7 +246,7 @@ def _key(text: CardText, table: CardTable, course_scales: Sequence[str]) -> str:
     weights = 0
     left_out = []
     for subject in text.subjects:
-        if subject.marks and subject.marks.current.value is not None:
+        if subject.marks.current.value is not None:
             total += subject.marks.current.value * subject.marks.coefficient
             weights += subject.marks.coefficient
         else:

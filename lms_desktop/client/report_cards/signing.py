@@ -27,7 +27,6 @@ from lms_desktop.client.report_cards.class_cards import (
     CardLine,
     CardSheet,
     CardState,
-    new_cards_count_excused,
 )
 from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.client.report_cards.pdf import render_card
@@ -83,7 +82,7 @@ async def sign_cards(
 async def _load_schemes(session: Session, text: CardText) -> dict[int, GradingScheme]:
     """Return the readable grading schemes of a card's courses, if it prints their own grades."""
     schemes = {}
-    if text.table and text.table.style.scale is CardScale.COURSE:
+    if text.table.style.scale is CardScale.COURSE:
         for _subject, marks in table_rows(text):
             with suppress(CannotDecryptError):
                 _version, scheme = await load_latest_scheme(session, marks.course)
@@ -96,9 +95,6 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
     lowest = 10 ** (CODE_DIGITS - 1)
     code = lowest + secrets.randbelow(9 * lowest)
     now = await session.now_ms()
-    counts_excused = new_cards_count_excused(session)
-    if sheet.is_closed and line.card:
-        counts_excused = line.card.content.counts_excused
     schemes = await _load_schemes(session, text)
     with printout_language(session.school_locale):
         pdf = await render_card(
@@ -107,7 +103,6 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
             session.person.name,
             now,
             session.zone,
-            counts_excused=counts_excused,
             logo=sheet.layout.logo,
             course_scales=describe_course_scales(text, schemes),
         )
@@ -117,7 +112,7 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
     )
     file = report.sign(session.cluster_id, session.keys.signing).append_to(pdf)
     blob = await upload_blob(session, file)
-    return ReportCard(text, code, session.person.name, now, blob, counts_excused), file
+    return ReportCard(text, code, session.person.name, now, blob), file
 
 
 async def _store_card(

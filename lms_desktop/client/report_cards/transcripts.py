@@ -142,7 +142,7 @@ def _term_block(card: ReportCard) -> str:
         block += row(cell(line(subject.title), 68, "padding-top: 2px"), cell(grade, 32, "padding-top: 2px"))
     if mean := format_mark(term_mean(text)):
         block += line(_("{name}: {value}").format(name=_("Mean"), value=mean), _SMALL)
-    return block + line(format_class_attendance(text, counts_excused=card.counts_excused), _SMALL)
+    return block + line(format_class_attendance(text), _SMALL)
 
 
 def _signature(origin: str) -> str:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from lms_desktop.client.cohorts.memberships import load_dated_members
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.people.namesakes import distinct_names
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.membership_dates import MAX_PERIODS
 from lms_desktop.school.courses.courses import list_members
@@ -16,19 +16,9 @@ from lms_desktop.school.report_cards.cards import ClassDays
 from lms_desktop.school.report_cards.closed_terms import list_names_at_closing
 from lms_desktop.school.report_cards.tutor_groups import (
     TuteeRow,
-    TutorGroupSet,
     list_moved_students,
     list_term_tutees,
 )
-
-
-async def set_tutor_group(session: Session, *, cohort: int, course: int | None) -> WriteResult:
-    """Make a course the tutor group of a class, and enrol the class in it.
-
-    Raises:
-        CommandRejectedError: The user is not an administrator, or the course is archived.
-    """
-    return await session.send(TutorGroupSet(cohort, course), label=_("Class teacher"))
 
 
 async def load_closing_names(session: Session, term: SchoolTerm, owners: Iterable[int]) -> dict[int, str]:

@@ -116,8 +116,7 @@ def list_unresolved(
             note = _("It belongs to {term}, so it affects only the year's total.").format(term=other.name)
             for work in _check_line(other_book, other_book.lines[index], now, disputed):
                 is_calculated = other_book.lines[index].issued is None
-                affects_year = is_calculated if book.is_weighted_by_term else not work.item.is_override
-                if affects_year:
+                if is_calculated or not book.is_weighted_by_term:
                     unresolved.append(replace(work, effect=f"{note} {work.effect}"))
         if term.id == book.terms[-1].id:
             whole_year = _check_line(book, book.lines[index], now, disputed)

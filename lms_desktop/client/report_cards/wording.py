@@ -101,12 +101,9 @@ def format_grade(figures: TermFigures, override: str) -> str:
     return override or format_reported(figures.term) or _("No grade")
 
 
-def format_attendance(counts: AttendanceCounts, *, counts_excused: bool = False) -> str:
-    """Format like "Attended 19 of 20 lessons, 1 unexcused absence", or as "" if no lesson was marked.
-
-    For a signed card, pass its `ReportCard.counts_excused`.
-    """
-    total = counts.expected + counts.excused if counts_excused else counts.expected
+def format_attendance(counts: AttendanceCounts) -> str:
+    """Format like "Attended 19 of 20 lessons, 1 unexcused absence", or as "" if no lesson was marked."""
+    total = counts.expected
     parts = []
     if total:
         lessons = ngettext("Attended {attended} of {n} lesson", "Attended {attended} of {n} lessons", total)
@@ -116,7 +113,7 @@ def format_attendance(counts: AttendanceCounts, *, counts_excused: bool = False)
     if counts.excused:
         text = ngettext("{n} excused absence", "{n} excused absences", counts.excused)
         excused = text.format(n=counts.excused)
-        parts.append(excused if counts_excused else _("{absences} (not counted)").format(absences=excused))
+        parts.append(_("{absences} (not counted)").format(absences=excused))
     if counts.absent:
         text = ngettext("{n} unexcused absence", "{n} unexcused absences", counts.absent)
         parts.append(text.format(n=counts.absent))
@@ -129,25 +126,24 @@ def describe_missing(figures: TermFigures) -> str:
     return text.format(n=figures.missing) if figures.missing else ""
 
 
-def describe_figures(figures: TermFigures, year: str, *, counts_excused: bool = False) -> str:
+def describe_figures(figures: TermFigures, year: str) -> str:
     """Return one line with the year's total, missing work and attendance, as far as there are any."""
     total = year and _("Year so far: {total}").format(total=year)
-    attendance = format_attendance(figures.attendance, counts_excused=counts_excused)
+    attendance = format_attendance(figures.attendance)
     return " · ".join(filter(None, (total, describe_missing(figures), attendance)))
 
 
-def describe_subject(subject: CardSubject, *, counts_excused: bool) -> str:
+def describe_subject(subject: CardSubject) -> str:
     """Return the line that screens show below a subject's grade."""
     if subject.figures is None:
         return ""
     marks = subject.marks
-    year = format_mark(marks.year) if marks else format_reported(subject.figures.year)
-    parts = [describe_figures(subject.figures, year, counts_excused=counts_excused)]
-    if marks and marks.coefficient != DEFAULT_COEFFICIENT:
+    parts = [describe_figures(subject.figures, format_mark(marks.year))]
+    if marks.coefficient != DEFAULT_COEFFICIENT:
         parts.append(
             _("{name}: {value}").format(name=_("Coefficient"), value=format_points(marks.coefficient))
         )
-    if marks and marks.class_mean.value is not None:
+    if marks.class_mean.value is not None:
         parts.append(_("{name}: {value}").format(name=_("Class mean"), value=format_mark(marks.class_mean)))
     return " · ".join(filter(None, parts))
 
@@ -156,8 +152,6 @@ def subject_grade(subject: CardSubject) -> str:
     """Return a subject's grade as its card has it, or say that it has none yet."""
     if subject.figures is None:
         return _("No grade yet")
-    if subject.marks is None:
-        return format_grade(subject.figures, subject.override)
     return format_mark(subject.marks.current) or _("No grade")
 
 
@@ -209,9 +203,9 @@ def format_term_dates(text: CardText | ClassDays) -> str:
     return _("{first} to {last}").format(first=first, last=last)
 
 
-def format_class_attendance(text: CardText, *, counts_excused: bool) -> str:
+def format_class_attendance(text: CardText) -> str:
     """Format a card's own attendance, with the days that it covers if the student changed class."""
-    attendance = format_attendance(text.attendance, counts_excused=counts_excused)
+    attendance = format_attendance(text.attendance)
     if not (attendance and text.days_in_class):
         return attendance
     dates = ", ".join(map(format_term_dates, text.days_in_class))
@@ -233,7 +227,7 @@ def overall_results(text: CardText) -> list[tuple[str, str]]:
     """Return a card's mean and position as (label, value) pairs, if it has them."""
     results = [
         (_("Mean"), format_mark(term_mean(text))),
-        (_("Class position"), format_position(text.table.position) if text.table else ""),
+        (_("Class position"), format_position(text.table.position)),
     ]
     return [(name, value) for name, value in results if value]
 
@@ -245,7 +239,7 @@ def card_facts(card: ReportCard, zone: str) -> list[tuple[str, str]]:
         (_("Class"), text.group),
         (_("Dates"), format_term_dates(text)),
         *overall_results(text),
-        (_("Attendance"), format_class_attendance(text, counts_excused=card.counts_excused)),
+        (_("Attendance"), format_class_attendance(text)),
         (_("Signature"), format_signing(card.signer, card.signed, zone)),
         (_("Card number"), format_code(card.code)),
     ]

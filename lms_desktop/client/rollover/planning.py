@@ -369,11 +369,7 @@ def _plan_courses(state: RolloverState, choices: RolloverChoices) -> list[Planne
     courses = []
     for row in state.courses:
         teaching = state.old.teaching.get(row.course)
-        # An older school's tutor group is an ordinary course. The new class page replaces an empty one.
-        is_empty_group = row.course in state.old.tutor_groups.values() and not (
-            row.materials or row.assignments
-        )
-        if teaching is None or row.is_class_page or is_empty_group or row.course in state.new.teaching:
+        if teaching is None or row.is_class_page or row.course in state.new.teaching:
             continue
         if row.course in state.successors:
             teachers = state.new.teaching[state.successors[row.course]].teachers

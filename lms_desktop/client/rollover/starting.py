@@ -34,8 +34,7 @@ from lms_desktop.client.rollover.planning import (
 )
 from lms_desktop.client.session import Role, Session, encode_command
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts.cohorts import CohortSave, list_year_cohorts
-from lms_desktop.school.courses.year_end import list_ending_courses
+from lms_desktop.school.cohorts.cohorts import CohortCreate, list_year_cohorts
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.limits import MAX_BODY_BYTES
@@ -73,16 +72,10 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
     A school without years is treated as if it had one that ends today.
 
     Raises:
-        FeatureUnavailableError: Some computers have not been updated.
-        InvalidInputError: The user is not an administrator, or the school has yet to confirm its years.
+        InvalidInputError: The user is not an administrator.
     """
     if session.person.role is not Role.ADMINISTRATOR:
         raise InvalidInputError(Outcome.NOT_ADMINISTRATOR.message)
-    if await years_api.needs_year_setup(session):
-        raise InvalidInputError(
-            _("The school's existing years have not been confirmed."),
-            hint=_("Open the school calendar in School settings, and confirm them first."),
-        )
     today = to_local(await session.now_ms(), session.zone).date()
     old, new = await _load_both_years(session, year_id, today)
     titles = {0: LEAVES} | {row.cohort: row.title for row in new.cohorts}
@@ -102,7 +95,7 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         promoted={row.student for row in await session.query(promotions.list_promotions, new.year.id)},
         successors={row.source: row.course for row in successors if row.course in new.teaching},
         unsigned_cards=await _count_unsigned_cards(session, old),
-        unreleased={row.course: row.drafts for row in await session.query(list_ending_courses)},
+        unreleased={row.course: row.drafts for row in await session.query(promotions.list_unreleased_counts)},
         unissued=[(term, await count_unissued(session, term)) for term in reversed(open_terms)],
     )
 
@@ -180,7 +173,7 @@ async def check_rollover(session: Session, plan: RolloverPlan) -> None:
         message = _("It is too early to finish {year}. You can prepare the next year without finishing it.")
         raise InvalidInputError(message.format(year=old.year.name))
     for title in _needed_titles(plan):
-        encode_command(CohortSave(None, title, (), ()))
+        encode_command(CohortCreate(title, ()))
 
 
 async def start_next_year(

@@ -56,23 +56,26 @@ from lms_desktop.wire import Count
 _People = Annotated[tuple[Number, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)]
 
 
-class CohortSave(Command):
-    """Rename a cohort and change its members, or create one if ``cohort`` is None (administrators).
+class CohortCreate(Command):
+    """Create a cohort with its first members (administrators).
 
-    ``year`` is the ID of a new cohort's school year, or 0 for the current one. It never changes.
+    ``year`` is the ID of its school year, or 0 for the current one. It never changes.
     """
 
-    cohort: Number | None
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
     title: Title
     added: _People
-    removed: _People
     year: Count = 0
 
 
-class CohortCreate(CohortSave):
-    """A `CohortSave` that can only create a cohort, and so is safe to restore after a disaster recovery."""
+class CohortSave(Command):
+    """Rename a cohort and change its members (administrators)."""
 
-    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+    cohort: Number
+    title: Title
+    added: _People
+    removed: _People
 
 
 class CohortDelete(Command):
@@ -197,6 +200,25 @@ def set_cohort_members(
 
 
 @rule(
+    CohortCreate,
+    363,
+    N_("{who} tried to edit a class."),
+    N_("{who} saved the class “{subject}” with {people}."),
+    erase=column_eraser("school_cohorts", title=ERASED_TEXT),
+)
+def _apply_cohort_create(db: Database, command: CohortCreate, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    count = select_int(db, "SELECT count(*) FROM school_cohorts")
+    require(count < limits.MAX_COHORTS, Outcome.TOO_MANY_COHORTS)
+    cohort_id = require_unused_id(db, "school_cohorts", "cohort", ctx)
+    year_id = resolve_year(db, command.year, ctx.timestamp)
+    result = _store_cohort(db, CohortSave(cohort_id, command.title, command.added, ()), ctx)
+    if year_id:
+        db.execute("INSERT OR IGNORE INTO school_cohort_years VALUES (?, ?)", (cohort_id, year_id))
+    return result
+
+
+@rule(
     CohortSave,
     360,
     N_("{who} tried to edit a class."),
@@ -205,26 +227,20 @@ def set_cohort_members(
 )
 def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    if command.cohort is None:
-        require(
-            select_int(db, "SELECT count(*) FROM school_cohorts") < limits.MAX_COHORTS,
-            Outcome.TOO_MANY_COHORTS,
-        )
-        cohort = require_unused_id(db, "school_cohorts", "cohort", ctx)
-        year_id = resolve_year(db, command.year, ctx.timestamp)
-    else:
-        cohort = command.cohort
-        require_cohort(db, cohort)
-        _require_unfinished(db, cohort)
-        year_id = year_of_cohort(db, cohort)
+    require_cohort(db, command.cohort)
+    _require_unfinished(db, command.cohort)
+    return _store_cohort(db, command, ctx)
+
+
+def _store_cohort(db: Database, command: CohortSave, ctx: CommandContext) -> RuleResult:
+    """Write a cohort's title and members, or reject the command if a member is unknown or does not fit."""
+    cohort = command.cohort
     for person in command.added:
         role_of(db, person)
     before = set(cohort_members(db, cohort))
     after = before.union(command.added).difference(command.removed)
     require(len(after) <= limits.MAX_COHORT_MEMBERS, Outcome.COHORT_FULL)
     db.execute("INSERT OR REPLACE INTO school_cohorts VALUES (?, ?, ?)", (cohort, command.title, ctx.index))
-    if year_id:
-        db.execute("INSERT OR IGNORE INTO school_cohort_years VALUES (?, ?)", (cohort, year_id))
     added, removed = set_cohort_members(db, cohort, after, ctx.timestamp)
     sql = "UPDATE school_cohort_members SET is_tentative = 0 WHERE cohort = ? AND person = ?"
     db.executemany(sql, [(cohort, person) for person in command.added])
@@ -232,18 +248,6 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
     return RuleResult(
         (cohort, added, removed), changes, count=len(after), subject=command.title, subject_index=ctx.index
     )
-
-
-@rule(
-    CohortCreate,
-    363,
-    N_("{who} tried to edit a class."),
-    N_("{who} saved the class “{subject}” with {people}."),
-    erase=column_eraser("school_cohorts", title=ERASED_TEXT),
-)
-def _apply_cohort_create(db: Database, command: CohortCreate, ctx: CommandContext) -> RuleResult:
-    require(command.cohort is None, Outcome.INVALID)
-    return _apply_cohort_save(db, command, ctx)
 
 
 @rule(CohortDelete, 361, N_("{who} tried to delete a class."), N_("{who} deleted the class “{subject}”."))

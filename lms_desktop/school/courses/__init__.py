@@ -5,5 +5,4 @@
 - `drafts`, `embargo`: content that students cannot read yet, and scheduled publishing.
 - `plan`, `plan_items`: the ordered list of a course's items.
 - `overrides`: extensions and exemptions for individual students.
-- `year_end`: how release 0.2.0 ended a school year.
 """

@@ -202,7 +202,6 @@ CREATE TABLE IF NOT EXISTS school_courses (
     generation INTEGER NOT NULL,
     archived INTEGER NOT NULL,
     archived_at INTEGER,
-    invites_copy INTEGER NOT NULL DEFAULT 0, -- read only by apps of release 0.2.0
     copy_of INTEGER,
     is_provisioned INTEGER NOT NULL DEFAULT 0,
     timestamp INTEGER NOT NULL,
@@ -534,7 +533,6 @@ def apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext
         insert(db, "school_course_years", course=course, year=year_id)
     if command.copy_of and is_staff(db, command.copy_of, ctx.author):
         db.execute("UPDATE school_courses SET copy_of = ? WHERE course = ?", (command.copy_of, course))
-        db.execute("UPDATE school_courses SET invites_copy = 0 WHERE course = ?", (command.copy_of,))
     return RuleResult((course, staff), Changes.COURSES, course=course)
 
 
@@ -582,8 +580,8 @@ def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandCont
         sql = "UPDATE school_enrolments SET timestamp = ? WHERE course = ? AND active"
         db.execute(sql, (ctx.timestamp, command.course))
     db.execute(
-        "UPDATE school_courses SET archived = :archived, archived_at = iif(:archived, :now, NULL), "
-        "invites_copy = 0 WHERE course = :course AND archived <> :archived",
+        "UPDATE school_courses SET archived = :archived, archived_at = iif(:archived, :now, NULL) "
+        "WHERE course = :course AND archived <> :archived",
         {"archived": command.archived, "now": ctx.timestamp, "course": command.course},
     )
     return RuleResult(
@@ -728,8 +726,6 @@ class CourseRow(Row):
         year_name: The name of the last of them, or "".
         year_start: The first day of that year as an ordinal, or 0.
         finished: See `is_course_finished`.
-        is_cumulative: It had work in several years before the school confirmed its years. Its report cards
-            then still total all those years together.
         is_class_page: It is a tutor group in which nothing is taught. Screens show it as a class.
         is_keeper: The person is on its staff only as the records keeper.
     """
@@ -750,7 +746,6 @@ class CourseRow(Row):
     year_name: str = ""
     year_start: int = 0
     finished: bool = False
-    is_cumulative: bool = False
     is_class_page: bool = False
     is_keeper: bool = False
 
@@ -849,19 +844,15 @@ SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
     (SELECT coalesce(max(y.first), 0) FROM school_course_years o JOIN school_years y ON y.id = o.year
         WHERE o.course = c.course) AS year_start,
     {course_finished_sql("c.course")} AS finished,
-    (SELECT count(*) > 1 FROM school_course_years o
-        WHERE o.course = c.course AND o.is_inferred) AS is_cumulative,
     EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = c.course AND s.person = :person AND s."group" = 0) AS is_staff,
     EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = c.course AND s.person = :person AND s."group" <> 0) AS is_assistant,
     EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = c.course AND e.student = :person AND e.active) AS is_student,
-    (c.course IN school_class_pages OR c.course IN (SELECT course FROM school_tutor_group_history))
+    c.course IN school_class_pages
         AND NOT EXISTS (SELECT 1 FROM school_materials m WHERE m.course = c.course)
         AND NOT EXISTS (SELECT 1 FROM school_assignments a WHERE a.course = c.course)
-        AND (c.course IN school_class_pages -- Its drafts can only be announcements.
-            OR NOT EXISTS (SELECT 1 FROM school_drafts d WHERE d.course = c.course))
         AND NOT EXISTS (SELECT 1 FROM school_records d
             WHERE d.course = c.course AND d.type IN ('manual-column', 'question-batch')) AS is_class_page,
     EXISTS (SELECT 1 FROM school_keeper_roles k

@@ -1,6 +1,6 @@
 """The commands that define and finish school years, and choose the years of a course."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from itertools import pairwise
 from typing import Annotated, Final
 
@@ -9,7 +9,6 @@ from lms_desktop.school.courses.courses import require_active_course, require_st
 from lms_desktop.school.gradebook.terms import MAX_TERMS_PER_SAVE, SchoolTerm, check_terms, store_terms
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
-from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.report_cards.closed_terms import mark_closed
 from lms_desktop.school.report_cards.term_reports import TermCorrection, TermReport
 from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, require_row, rule
@@ -25,20 +24,12 @@ from lms_desktop.school.years import (
     year_of_term,
     years_of_course,
 )
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count
 
-MAX_COURSES_PER_YEAR: Final = 5_000
 MAX_POSTPONEMENT_DAYS: Final = 180
 """How much later a year that has been taught may be made to start."""
 
 _CHANGES: Final = Changes.SCHOOL | Changes.GRADES | Changes.COURSES | Changes.PEOPLE
-
-
-class YearCourses(Record):
-    """The existing courses that have work in a year."""
-
-    year: Number
-    courses: Annotated[tuple[Number, ...], length_range(0, MAX_COURSES_PER_YEAR)]
 
 
 class CalendarSave(Command):
@@ -46,7 +37,6 @@ class CalendarSave(Command):
 
     Attributes:
         removed: Years to delete. They must have no classes or courses, unless no year remains.
-        courses: Gives years to courses that have none. Other courses are ignored.
         default_year: Unless 0, the year of all classes and unarchived courses that still have none.
     """
 
@@ -55,7 +45,6 @@ class CalendarSave(Command):
     years: Annotated[tuple[SchoolYear, ...], length_range(0, MAX_YEARS)] = ()
     terms: Annotated[tuple[SchoolTerm, ...], length_range(0, MAX_TERMS_PER_SAVE)] = ()
     removed: YearIds = ()
-    courses: Annotated[tuple[YearCourses, ...], length_range(0, MAX_YEARS)] = ()
     default_year: Count = 0
 
 
@@ -96,7 +85,6 @@ def _apply_calendar_save(db: Database, command: CalendarSave, ctx: CommandContex
     require_administrator(db, ctx)
     years = _merge_years(db, command, ctx)
     check_terms(db, command.terms, years.values())
-    require(all(entry.year in years for entry in command.courses), Outcome.UNKNOWN_YEAR)
     if command.default_year:
         require(command.default_year in years, Outcome.UNKNOWN_YEAR)
         require(not years[command.default_year].finished, Outcome.YEAR_FINISHED)
@@ -108,7 +96,8 @@ def _apply_calendar_save(db: Database, command: CalendarSave, ctx: CommandContex
         for table in ("school_holidays", "school_course_years", "school_cohort_years"):
             db.execute(f"DELETE FROM {table} WHERE year = ?", (year_id,))
     terms = store_terms(db, command.terms)
-    _assign_years(db, command.courses, command.default_year)
+    if command.default_year:
+        _assign_default_year(db, command.default_year)
     spans = tuple((year.id, year.first, year.last) for year in command.years)
     return RuleResult((spans, terms, command.removed, command.default_year), _CHANGES)
 
@@ -119,7 +108,9 @@ def _merge_years(db: Database, command: CalendarSave, ctx: CommandContext) -> di
     for year in command.years:
         require(year.first <= year.last, Outcome.INVALID)
         require(all(year.first <= days.first <= days.last for days in year.holidays), Outcome.INVALID)
-        if year.id in saved and year != saved[year.id]:
+        if year.id not in saved:
+            require(not year.finished, Outcome.INVALID)
+        elif year != saved[year.id]:
             _check_edit(db, saved[year.id], year, ctx)
     years = {year.id: year for year in (*saved.values(), *command.years) if year.id not in command.removed}
     for year_id in command.removed:
@@ -155,19 +146,11 @@ def _store_year(db: Database, year: SchoolYear) -> None:
     db.executemany("INSERT OR IGNORE INTO school_holidays VALUES (?, ?, ?)", holidays)
 
 
-def _assign_years(db: Database, courses: Sequence[YearCourses], default_year: int) -> None:
-    unassigned = {row.course for row in list_courses_without_year(db)}
-    pairs = [
-        (course_id, entry.year) for entry in courses for course_id in entry.courses if course_id in unassigned
-    ]
-    db.executemany("INSERT OR IGNORE INTO school_course_years VALUES (?, ?, 1)", pairs)
-    if default_year:
-        pairs = [
-            (row.course, default_year) for row in list_courses_without_year(db) if row.archived_at is None
-        ]
-        db.executemany("INSERT INTO school_course_years VALUES (?, ?, 1)", pairs)
-        sql = "INSERT OR IGNORE INTO school_cohort_years SELECT cohort, ? FROM school_cohorts"
-        db.execute(sql, (default_year,))
+def _assign_default_year(db: Database, year_id: int) -> None:
+    sql = """INSERT INTO school_course_years SELECT course, ? FROM school_courses
+        WHERE NOT archived AND course NOT IN (SELECT course FROM school_course_years)"""
+    db.execute(sql, (year_id,))
+    db.execute("INSERT OR IGNORE INTO school_cohort_years SELECT cohort, ? FROM school_cohorts", (year_id,))
 
 
 @rule(
@@ -227,26 +210,7 @@ def _apply_course_set_years(db: Database, command: CourseSetYears, ctx: CommandC
     for year_id in dropped:
         db.execute("DELETE FROM school_course_years WHERE course = ? AND year = ?", (command.course, year_id))
     for year_id in added:
-        db.execute("INSERT INTO school_course_years VALUES (?, ?, 0)", (command.course, year_id))
+        db.execute("INSERT INTO school_course_years VALUES (?, ?)", (command.course, year_id))
     return RuleResult(
         (command.course, command.years), Changes.COURSES | Changes.GRADES, course=command.course
     )
-
-
-class CourseWithoutYearRow(Row):
-    """A course that belongs to no school year, and when it was created and archived, in Unix ms."""
-
-    course: int
-    title: str
-    created_at: int
-    archived_at: int | None
-
-
-@query
-def list_courses_without_year(db: Database) -> list[CourseWithoutYearRow]:
-    """Return the courses that belong to no school year, by title."""
-    sql = """
-        SELECT c.course, r.title, c.timestamp AS created_at, c.archived_at
-        FROM school_courses c JOIN school_revisions r ON r.revision = c.revision
-        WHERE c.course NOT IN (SELECT course FROM school_course_years) ORDER BY r.title, c.course"""
-    return fetch_rows(CourseWithoutYearRow, db.execute(sql))

@@ -3,7 +3,6 @@
 An offer changes no grade. An instructor of the new course enters and signs the grades that they accept.
 """
 
-from dataclasses import replace
 from typing import Annotated
 
 from msgspec import Meta
@@ -33,13 +32,13 @@ class OfferedGrade(Record):
     missing: bool = False
 
 
-class GradeOffer(RecordContent):
-    """A student's grades, offered to the course that the student is moving to.
+class TransferOffer(RecordContent):
+    """A student's grades and extra time for quizzes, offered to the course that the student is moving to.
 
     The record's slot is that course's ID. A new offer replaces the previous one.
     """
 
-    TYPE = "grade-offer"
+    TYPE = "transfer-offer"
     POLICY = RecordPolicy(
         N_("Grade transfer offer"),
         Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.
@@ -48,36 +47,19 @@ class GradeOffer(RecordContent):
         versions=1,
     )
 
-    grades: Annotated[tuple[OfferedGrade, ...], length_range(1, MAX_ARRAY_ITEMS)]
+    grades: Annotated[tuple[OfferedGrade, ...], length_range(0, MAX_ARRAY_ITEMS)]
+    extra_percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)] = 0
 
     @property
     def padding_size(self) -> int:
         """The padded size in bytes, which depends only on the titles."""
-        return sum(len(grade.title.encode()) + 40 for grade in self.grades)
+        return sum(len(grade.title.encode()) + 40 for grade in self.grades) + 16
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
         """Disclose grades only to another course that the student takes."""
         require(command.slot != command.course and command.assignment is None, Outcome.INVALID)
         require(is_enrolled(db, command.slot, command.address.student), Outcome.NOT_A_STUDENT)
-
-
-class TransferOffer(GradeOffer):
-    """The form of `GradeOffer` that is used from rules version 2 on.
-
-    It adds the student's extra time for quizzes, and its list of grades may be empty.
-    """
-
-    TYPE = "transfer-offer"
-    POLICY = replace(GradeOffer.POLICY)
-
-    grades: Annotated[tuple[OfferedGrade, ...], length_range(0, MAX_ARRAY_ITEMS)]
-    extra_percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)] = 0
-
-    @property
-    def padding_size(self) -> int:
-        """The padded size in bytes, which does not show whether there is extra time."""
-        return super().padding_size + 16
 
 
 class MappedItem(Record):
@@ -136,7 +118,7 @@ def list_open_offers(db: Database, person: int) -> list[OfferRow]:
             t.title AS course_title, d.student, p.name, a.name AS author_name, i.timestamp
         FROM school_staff s
         CROSS JOIN school_item_recipients k ON k.recipient = s.course AND k.wrapped_key <> x'00'
-        CROSS JOIN school_records d ON d.item = k.item AND d.type IN (:old, :new)
+        CROSS JOIN school_records d ON d.item = k.item AND d.type = :offer
         JOIN school_items i ON i.item = d.item
         JOIN school_courses c ON c.course = s.course AND NOT c.archived
         JOIN school_revisions t ON t.revision = c.revision
@@ -147,15 +129,7 @@ def list_open_offers(db: Database, person: int) -> list[OfferRow]:
         JOIN school_people a ON a.person = i.author
         WHERE s.person = :person AND s."group" = 0 AND NOT EXISTS (
             SELECT 1 FROM school_records x WHERE x.course = s.course AND x.type = :closed AND x.assignment = 0
-                AND x.student = d.student AND x.slot = d.item
-        ) AND NOT EXISTS (
-            SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = :new AND n.assignment = 0
-                AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)
+                AND x.student = d.student AND x.slot = d.item)
         ORDER BY {NAME_ORDER_SQL}, d.position"""
-    arguments = {
-        "old": GradeOffer.TYPE,
-        "new": TransferOffer.TYPE,
-        "closed": OfferClosed.TYPE,
-        "person": person,
-    }
+    arguments = {"offer": TransferOffer.TYPE, "closed": OfferClosed.TYPE, "person": person}
     return fetch_rows(OfferRow, db.execute(sql, arguments))

@@ -8,7 +8,6 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
-from lms_desktop.school.gradebook.terms import is_term
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -89,15 +88,12 @@ class LateDefaultRow(Row):
     """
 
     zone: str
-    follows_calendar: bool = False
+    follows_calendar: bool
 
 
 @query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE))
 def get_late_default(db: Database, course: int) -> list[LateDefaultRow]:
-    """Return the time zone for a course's default late policy.
-
-    A course that was created under rules version 1 gives no rows, and keeps that version's default policy.
-    """
+    """Return what a course's default grading scheme depends on, or no rows for an unknown course."""
     sql = "SELECT * FROM school_late_defaults WHERE course = ?"
     return fetch_rows(LateDefaultRow, db.execute(sql, (course,)))
 
@@ -152,9 +148,9 @@ class ManualGrade(RecordContent):
         """Reject a grade whose record type does not match its slot.
 
         Otherwise a teaching assistant, who may not override totals, could save an ordinary grade in the slot
-        of an override.
+        of the override.
         """
-        require(manual_grade_type(command.slot, is_term=is_term(db, command.slot)) is cls, Outcome.INVALID)
+        require(manual_grade_type(command.slot) is cls, Outcome.INVALID)
 
 
 class FinalOverride(ManualGrade):
@@ -170,26 +166,11 @@ class FinalOverride(ManualGrade):
     )
 
 
-class TermOverride(ManualGrade):
-    """A percentage that replaces a student's calculated total for one term. The slot is the term's ID."""
-
-    TYPE = "term-override"
-    POLICY = RecordPolicy(
-        label=N_("Term override"),
-        changes=Changes.GRADES,
-        per_student=True,
-        readers=Readers.RELEASED,
-        versions=20,
-    )
+MANUAL_GRADE_TYPES: Final = {kind.TYPE: kind for kind in (ManualGrade, FinalOverride)}
 
 
-MANUAL_GRADE_TYPES: Final = {kind.TYPE: kind for kind in (ManualGrade, FinalOverride, TermOverride)}
-
-
-def manual_grade_type(slot: int, *, is_term: bool) -> type[ManualGrade]:
-    """Return the record type for a slot: an override of a term or course total, or an ordinary grade."""
-    if is_term:
-        return TermOverride
+def manual_grade_type(slot: int) -> type[ManualGrade]:
+    """Return the record type for a slot: the override of the course total, or an ordinary grade."""
     return FinalOverride if slot == FINAL_OVERRIDE else ManualGrade
 
 
@@ -279,7 +260,7 @@ def list_manual_grades(db: Database, course: int, students: Numbers) -> list[Rec
         SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name
         FROM school_records d {join_item("d.item", "d.student")}
         JOIN school_people p ON p.person = ei.author
-        WHERE d.course = ? AND d.type IN (?, ?, ?) AND d.assignment = 0
+        WHERE d.course = ? AND d.type IN (?, ?) AND d.assignment = 0
             AND d.student IN {id_list_sql(students)}
         ORDER BY d.position
         """
@@ -323,7 +304,7 @@ def list_manual_conflicts(db: Database, person: int) -> list[ManualConflictRow]:
         SELECT d.item, d.course, v.title AS course_title, max(i.timestamp) AS timestamp
         FROM school_staff f
         CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
-        CROSS JOIN school_records d ON d.course = f.course AND d.type IN (?, ?, ?)
+        CROSS JOIN school_records d ON d.course = f.course AND d.type IN (?, ?)
         JOIN school_items i ON i.item = d.item
         JOIN school_revisions v ON v.revision = k.revision
         WHERE f.person = ? AND d.conflicting AND NOT d.is_released

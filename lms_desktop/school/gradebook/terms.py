@@ -97,9 +97,7 @@ def store_terms(db: Database, terms: Sequence[SchoolTerm]) -> Effects:
 
 
 def find_term_outside(years: Collection[SchoolYear], terms: Iterable[SchoolTerm]) -> SchoolTerm | None:
-    """Return the first undeleted term that is not inside the year that it names, if the school has years."""
-    if not years:
-        return None
+    """Return the first undeleted term that is not inside the year that it names."""
     by_name = {year.name: year for year in years}
     for term in terms:
         year = by_name.get(term.year)
@@ -113,11 +111,6 @@ def find_overlap(terms: list[SchoolTerm]) -> tuple[SchoolTerm, SchoolTerm] | Non
     """Return the first two terms that share a day, ignoring deleted ones."""
     ordered = sorted((term for term in terms if not term.deleted), key=lambda term: term.first)
     return next(((one, other) for one, other in pairwise(ordered) if other.first <= one.last), None)
-
-
-def is_term(db: Database, number: int) -> bool:
-    """Return whether this is the ID of a term, even a deleted one."""
-    return db.execute("SELECT 1 FROM school_terms WHERE id = ?", (number,)).fetchone() is not None
 
 
 @query(remote=Remote(rows=Scope.NONE))

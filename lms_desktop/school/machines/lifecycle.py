@@ -183,7 +183,6 @@ CREATE TABLE IF NOT EXISTS school_settings (
     rules_version INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     student_pins INTEGER NOT NULL,
-    awaits_roster INTEGER NOT NULL DEFAULT 0,
     sort_by_surname INTEGER NOT NULL DEFAULT 1,
     locale TEXT NOT NULL DEFAULT '',
     student_idle_minutes INTEGER NOT NULL DEFAULT 10,
@@ -501,7 +500,6 @@ class SchoolRow(Row):
     student_pins: bool
     safety_message: str
     sort_by_surname: bool
-    awaits_roster: bool
     rules_version: int
     epoch: int
     locale: str = ""

@@ -7,7 +7,7 @@ whether an orphan has been handled, and none is restored twice.
 
 from typing import Final
 
-from lms_desktop.school.cohorts.cohorts import CohortLink, CohortSave, cohort_members
+from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortLink, CohortSave, cohort_members
 from lms_desktop.school.courses.courses import CourseEnrol
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.schema import Command, Database
@@ -30,7 +30,7 @@ def students_enrolled_by(db: Database, command: Command) -> tuple[int, ...]:
     match command:
         case CourseEnrol():
             return command.students
-        case CohortSave():
+        case CohortCreate() | CohortSave():
             return command.added
         case RolloverSave():
             return tuple(each.student for each in command.students)

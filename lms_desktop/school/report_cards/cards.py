@@ -78,10 +78,10 @@ class CardSubject(Record):
 
     title: str
     teacher: str
-    figures: TermFigures | None = None
-    override: OverrideGrade = ""
-    comment: ReportComment = ""
-    marks: SubjectMarks | None = None
+    figures: TermFigures | None
+    override: OverrideGrade
+    comment: ReportComment
+    marks: SubjectMarks
 
 
 class CardPosition(Record):
@@ -134,7 +134,7 @@ class CardText(Record):
     subjects: Annotated[tuple[CardSubject, ...], length_range(0, MAX_SUBJECTS)]
     attendance: AttendanceCounts
     comment: ReportComment
-    table: CardTable | None = None
+    table: CardTable
     days_in_class: Annotated[tuple[ClassDays, ...], length_range(0, MAX_PERIODS)] = ()
 
 
@@ -146,12 +146,7 @@ def _require_tutor_group(db: Database, command: RecordSave, term_ids: Iterable[i
 
 
 class ReportCard(RecordContent):
-    """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF.
-
-    Attributes:
-        counts_excused: The PDF includes excused absences in the number of lessons, as all cards did before
-            rules version 3. Screens then do the same, so that they show what was signed.
-    """
+    """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF."""
 
     TYPE = "report-card"
     POLICY = RecordPolicy(
@@ -169,16 +164,14 @@ class ReportCard(RecordContent):
     signer: str
     signed: Timestamp
     blob: RecordBlob
-    counts_excused: bool = True
 
     @property
     def padding_size(self) -> int:
         """The padded size in bytes, which depends only on the subjects and the rough length of comments."""
         comments = [self.text.comment, *(subject.comment for subject in self.text.subjects)]
         size = sum(_SUBJECT_BYTES // 2 + len(comment.encode()) for comment in comments) + _SUBJECT_BYTES
-        if table := self.text.table:
-            size += len(encode(table.style)) + _SUBJECT_BYTES // 2 * len(table.former_subjects)
-        return size
+        table = self.text.table
+        return size + len(encode(table.style)) + _SUBJECT_BYTES // 2 * len(table.former_subjects)
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:

@@ -9,12 +9,13 @@ from typing import Annotated
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
+from lms_desktop.school.cohorts.cohorts import require_cohort
 from lms_desktop.school.courses.courses import KEEPER_ROLE_SQL, is_staff
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, require_administrator, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet, apply_tutor_group_set
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule, select_int
+from lms_desktop.school.report_cards.tutor_groups import set_tutor_group
+from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule
 from lms_desktop.school.schema import Command, Database, Number, length_range
 
 
@@ -26,6 +27,12 @@ class ClassTeachersSet(Command):
     teachers: Annotated[tuple[Number, ...], length_range(1, limits.MAX_STAFF)]
 
 
+class ClassTeachersClear(Command):
+    """Leave a class without a tutor group, and so without class teachers (administrators)."""
+
+    cohort: Number
+
+
 class RecordsKeeperSet(Command):
     """Name the school's records keeper, or nobody (administrators)."""
 
@@ -34,7 +41,7 @@ class RecordsKeeperSet(Command):
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_records_keeper (keeper INTEGER PRIMARY KEY);
-CREATE TABLE IF NOT EXISTS school_class_pages ( -- the tutor groups that were never ordinary courses
+CREATE TABLE IF NOT EXISTS school_class_pages ( -- every course that is or was a tutor group
     course INTEGER PRIMARY KEY
 );
 """)
@@ -51,17 +58,35 @@ def apply_class_teachers_set(db: Database, command: ClassTeachersSet, ctx: Comma
     """Link a class to its tutor group and record who teaches it, or reject the command."""
     require_administrator(db, ctx)
     require(all(is_staff(db, command.course, person) for person in command.teachers), Outcome.STAFF_MISMATCH)
-    is_new = not select_int(
-        db, "SELECT count(*) FROM school_tutor_group_history WHERE course = ?", (command.course,)
-    )
-    result = apply_tutor_group_set(db, TutorGroupSet(command.cohort, command.course), ctx)
-    if is_new:
-        db.execute("INSERT OR IGNORE INTO school_class_pages VALUES (?)", (command.course,))
+    title, position = require_cohort(db, command.cohort)
+    set_tutor_group(db, command.cohort, command.course, ctx.timestamp)
+    db.execute("INSERT OR IGNORE INTO school_class_pages VALUES (?)", (command.course,))
     for keeper in get_records_keeper(db):
         db.execute(_ADD_KEEPER_ROLE, (command.course, keeper.person))
     sql = "DELETE FROM school_keeper_roles WHERE course = ? AND keeper = ?"
     db.executemany(sql, [(command.course, person) for person in command.teachers])
-    return result
+    return RuleResult(
+        (command.cohort, command.course),
+        Changes.COURSES | Changes.PEOPLE,
+        course=command.course,
+        subject=title,
+        subject_index=position,
+    )
+
+
+@rule(
+    ClassTeachersClear,
+    610,
+    N_("{who} tried to choose a class teacher."),
+    N_("{who} left the class “{subject}” without a class teacher."),
+)
+def _apply_class_teachers_clear(db: Database, command: ClassTeachersClear, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    title, position = require_cohort(db, command.cohort)
+    set_tutor_group(db, command.cohort, None, ctx.timestamp)
+    return RuleResult(
+        (command.cohort,), Changes.COURSES | Changes.PEOPLE, subject=title, subject_index=position
+    )
 
 
 @rule(

@@ -177,8 +177,7 @@ class TermReport(RecordContent):
 
     Attributes:
         override: What the teacher typed over the calculated total, or "".
-        typed_total: The total that `override` stands for. If it is None, as it always was before rules
-            version 3, an override appears only on the card and changes no total in the gradebook.
+        typed_total: The total that `override` stands for, or None if there is no override.
         reason: Why a `TermCorrection` was made.
     """
 
@@ -405,8 +404,7 @@ def list_expected_reports(db: Database, course: int, term_end: int) -> list[Expe
         SELECT e.student, e.course, r.title FROM school_enrolments e
         CROSS JOIN school_courses c ON c.course = e.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
-        WHERE e.student = :student AND e.course NOT IN (SELECT course FROM school_tutor_group_history)
-            AND e.course NOT IN school_class_pages
+        WHERE e.student = :student AND e.course NOT IN school_class_pages
             AND (NOT c.archived OR c.archived_at > :start) AND {course_in_year_sql("e.course", ":year")}
         ORDER BY e.course"""
     expected = []

@@ -7,31 +7,18 @@ as the class itself, and its instructors as the class teachers.
 
 from typing import Any, NamedTuple
 
-from lms_desktop.i18n import N_
 from lms_desktop.school.attendance.attendance import SLOTS_PER_DAY, LessonChange
-from lms_desktop.school.cohorts.cohorts import enrol_cohort, require_cohort
+from lms_desktop.school.cohorts.cohorts import enrol_cohort
 from lms_desktop.school.courses.courses import require_active_course
 from lms_desktop.school.courses.memberships import OPEN, first_roster_time
 from lms_desktop.school.deadlines import DAY, HOUR
-from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.erasures import is_erased_leaver
-from lms_desktop.school.people.people import NAME_ORDER_SQL, require_administrator
+from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.report_cards.closed_terms import is_term_closed
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, rule
-from lms_desktop.school.schema import Command, Database, Number
+from lms_desktop.school.rules import register_tables
+from lms_desktop.school.schema import Database
 from lms_desktop.school.years import UNIX_EPOCH_ORDINAL, course_in_year_sql, year_of_cohort, year_of_term
-
-
-class TutorGroupSet(Command):
-    """Make a course the tutor group of a cohort and enrol the cohort in it (administrators).
-
-    If ``course`` is None, the cohort no longer has a tutor group. Nobody is unenrolled in either case.
-    """
-
-    cohort: Number
-    course: Number | None
-
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_tutor_groups (
@@ -48,36 +35,21 @@ CREATE INDEX IF NOT EXISTS school_tutor_group_history_course ON school_tutor_gro
 """)
 
 
-@rule(
-    TutorGroupSet,
-    610,
-    N_("{who} tried to choose a class teacher."),
-    N_("{who} left the class “{subject}” without a class teacher."),
-    N_("{who} made the instructors of “{course}” the class teachers of “{subject}”."),
-)
-def apply_tutor_group_set(db: Database, command: TutorGroupSet, ctx: CommandContext) -> RuleResult:
-    """Link a class to its tutor group, or reject the command."""
-    require_administrator(db, ctx)
-    title, position = require_cohort(db, command.cohort)
-    if command.course is None:
-        db.execute("DELETE FROM school_tutor_groups WHERE cohort = ?", (command.cohort,))
+def set_tutor_group(db: Database, cohort_id: int, course_id: int | None, timestamp: int) -> None:
+    """Make a course a class's tutor group and enrol the class in it, or reject the command.
+
+    If `course_id` is None, the class no longer has a tutor group. Nobody is unenrolled in either case.
+    """
+    if course_id is None:
+        db.execute("DELETE FROM school_tutor_groups WHERE cohort = ?", (cohort_id,))
     else:
-        require_active_course(db, command.course)
-        enrol_cohort(db, command.cohort, command.course, ctx.timestamp)
-        sql = "INSERT OR REPLACE INTO school_tutor_groups VALUES (?, ?)"
-        db.execute(sql, (command.cohort, command.course))
-    _record_history(db, command, ctx.timestamp)
-    return RuleResult(
-        (command.cohort, command.course or 0),
-        Changes.COURSES | Changes.PEOPLE,
-        course=command.course,
-        count=int(command.course is not None),
-        subject=title,
-        subject_index=position,
-    )
+        require_active_course(db, course_id)
+        enrol_cohort(db, cohort_id, course_id, timestamp)
+        db.execute("INSERT OR REPLACE INTO school_tutor_groups VALUES (?, ?)", (cohort_id, course_id))
+    _record_history(db, cohort_id, course_id, timestamp)
 
 
-def _record_history(db: Database, command: TutorGroupSet, timestamp: int) -> None:
+def _record_history(db: Database, cohort_id: int, course_id: int | None, timestamp: int) -> None:
     """Keep a replaced tutor group for its terms if it is archived or has cards. Otherwise forget it."""
     current = f"cohort = ? AND left_at = {OPEN}"
     sql = f"""
@@ -85,11 +57,11 @@ def _record_history(db: Database, command: TutorGroupSet, timestamp: int) -> Non
             (SELECT archived FROM school_courses c WHERE c.course = g.course)
             OR EXISTS (SELECT 1 FROM school_records d
                 WHERE d.course = g.course AND d.type = 'report-card'))"""
-    db.execute(sql, (timestamp, command.cohort))
-    db.execute(f"DELETE FROM school_tutor_group_history WHERE {current}", (command.cohort,))
-    if command.course is not None:
+    db.execute(sql, (timestamp, cohort_id))
+    db.execute(f"DELETE FROM school_tutor_group_history WHERE {current}", (cohort_id,))
+    if course_id is not None:
         sql = "INSERT OR REPLACE INTO school_tutor_group_history VALUES (?, ?, ?)"
-        db.execute(sql, (command.cohort, command.course, OPEN))
+        db.execute(sql, (cohort_id, course_id, OPEN))
 
 
 def time_within(day: int) -> int:
@@ -122,8 +94,8 @@ def find_term_class(db: Database, student: int, term_id: int) -> TermClass:
     """Return the class that makes a student's card for a term.
 
     It is her class on the term's last day or, if she had left by then, her last class during the term. A
-    class that was entered into the app only after the term counts for those who had no other. Before rules
-    version 3, and for an unknown term, it is her class today.
+    class that was entered into the app only after the term counts for those who had no other. For an
+    unknown term, it is her class today.
 
     Once the term is closed, the class that last received a grade or signed a card for her stays her class.
     A leaver whose data was erased has no class, so that nobody is asked to make her cards again.
@@ -255,12 +227,6 @@ def list_term_tutees(db: Database, course: int, term_id: int) -> list[TuteeRow]:
         FROM school_enrolments e CROSS JOIN school_people p ON p.person = e.student
         WHERE e.course = ? ORDER BY {NAME_ORDER_SQL}"""
     return fetch_rows(TuteeRow, db.execute(sql, (course,)), term_class)
-
-
-@query
-def list_tutees(db: Database, course: int) -> list[TuteeRow]:
-    """Return `list_term_tutees` with today's tutor groups, for apps of release 0.2.0."""
-    return list_term_tutees(db, course, 0)
 
 
 class MovedStudentRow(Row):

@@ -160,3 +160,21 @@ def list_unsigned_cards(db: Database, course: int, term_id: int) -> list[TuteeRo
     signed = {student for (student,) in db.execute(sql, (course, ReportCard.TYPE, term_id))}
     tutees = list_term_tutees(db, course, term_id)
     return [row for row in tutees if row.tutor_group == course and row.student not in signed]
+
+
+class UnreleasedCountRow(Row):
+    """How many of a course's assignment grades are unreleased drafts."""
+
+    course: int
+    drafts: int
+
+
+@query
+def list_unreleased_counts(db: Database) -> list[UnreleasedCountRow]:
+    """Return a row for each course that is not archived."""
+    sql = """
+        SELECT c.course,
+            (SELECT count(*) FROM school_assignments a JOIN school_submission_status t USING (assignment)
+                WHERE a.course = c.course AND NOT a.archived AND t.grade IS NOT t.released) AS drafts
+        FROM school_courses c WHERE NOT c.archived ORDER BY c.course"""
+    return fetch_rows(UnreleasedCountRow, db.execute(sql))

@@ -8,7 +8,6 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client import class_teachers as api
 from lms_desktop.client.hand_over import list_successors
-from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
@@ -93,7 +92,7 @@ class ClassTeachersDialog(_CardReadersDialog):
         if self._course_id:
             await reauthenticate(self, self.context)
         if self._course_id and not teachers:
-            await set_tutor_group(session, cohort=self._cohort_id, course=None)
+            await api.clear_class_teachers(session, cohort=self._cohort_id)
         else:
             await api.set_class_teachers(
                 session, cohort=self._cohort_id, teachers=teachers, recovery_key=self.key.text().strip()

@@ -27,7 +27,7 @@ from lms_desktop.views.cohorts.membership_dates import MemberDatesDialog
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, set_visible
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -109,10 +109,10 @@ class CohortsDialog(_CohortListDialog):
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         hint = _("To enrol a class in a course, open the course and choose People, then Classes.")
-        is_updated = True
-        columns = [Column(_("Courses"), self._format_courses, muted=True)]
-        if is_updated:
-            columns.insert(0, Column(_("Class teacher"), self._format_teachers))
+        columns = [
+            Column(_("Class teacher"), self._format_teachers),
+            Column(_("Courses"), self._format_courses, muted=True),
+        ]
         super().__init__(parent, context, "classes", hint, *columns)
         self._year = YearChooser("classes.year")
         self._year.currentIndexChanged.connect(lambda _index: self.refresh())
@@ -131,8 +131,6 @@ class CohortsDialog(_CohortListDialog):
         )
         self._teacher = button(_("Class &teacher ..."), "classes.teacher", on_click=self._choose_teachers)
         self._dates = button(_("Dates ..."), "classes.dates", on_click=self._open_dates)
-        for action in (self._teacher, self._dates):
-            set_visible(action, is_updated)
         self.add(FlowLayout(new, self._edit, self._teacher, self._dates, self._delete, align_left=True))
         self.table.row_activated.connect(self._open)
         self.table.row_selected.connect(self._on_selected)

@@ -23,7 +23,7 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_result
-from lms_desktop.client.gradebook.terms import term_columns, term_name
+from lms_desktop.client.gradebook.terms import term_name
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.people.namesakes import distinct_names
@@ -223,8 +223,6 @@ class GradebookModel(RowsModel[GradebookLine]):
 
         detail = _("Extra credit: {points}") if item.rule.extra_credit else _("Out of {points}")
         detail = _("% or grade") if item.is_override else detail.format(points=format_points(item.points))
-        if item.is_term_override:
-            detail = _("See Term grades")
         return Column(
             f"{item.title}\n{detail}",
             lambda line: appearance(line)[0],
@@ -403,7 +401,7 @@ class GradeGrid(QTableView, ViewStateMixin):
         self.rows = GradebookModel(self)
         self._term_id: int | None = None
         self._shows_extras = False
-        self._used_overrides: set[int] = set()  # Item IDs. They stay, so that clearing a cell moves nothing.
+        self._is_override_used = False  # It stays set, so that clearing a cell moves nothing.
         names = NameHeader(self)
         self.titles = TitleHeader(self)
         self.setVerticalHeader(names)
@@ -458,17 +456,16 @@ class GradeGrid(QTableView, ViewStateMixin):
         state.restore_view(self)
 
     def show_lines(self, lines: Sequence[GradebookLine]) -> None:
-        """Show reloaded lines, and any column of overrides in which they have a value."""
+        """Show reloaded lines, and the column of final overrides if they have any."""
         self.rows.update_lines(lines)
         first = len(self.rows.book.items)
-        used = {
-            item.id
+        is_used = any(
+            mark_text(cell.latest) or mark_text(cell.released) or cell.latest.unreadable
             for line in lines
-            for item, cell in zip(self.rows.book.columns[first:], line.cells[first:], strict=False)
-            if mark_text(cell.latest) or mark_text(cell.released) or cell.latest.unreadable
-        }
-        if not used <= self._used_overrides:
-            self._used_overrides |= used
+            for cell in line.cells[first:]
+        )
+        if is_used and not self._is_override_used:
+            self._is_override_used = True
             self._update_hidden_columns()
 
     def show_term(self, term: int | None) -> None:
@@ -489,18 +486,13 @@ class GradeGrid(QTableView, ViewStateMixin):
         book = self.rows.book
         first = self.rows.first_item_column
         end = first + len(book.columns)
-        hidden = {
-            column
-            for column, item in enumerate(book.columns, first)
-            if item.is_override and item.id not in self._used_overrides
-        }
-        if self._shows_extras:
-            hidden.discard(end - 1)
-        else:
-            hidden.update(range(end, self.rows.columnCount()))
+        hidden: set[int] = set()
+        if not self._shows_extras:
+            first_extra = end if self._is_override_used else end - 1
+            hidden.update(range(first_extra, self.rows.columnCount()))
         for number, period in enumerate(book.terms):
             if period.id == self._term_id:
-                shown = {FIRST_ITEM_COLUMN + number, *(first + own for own in term_columns(book, period))}
+                shown = {FIRST_ITEM_COLUMN + number, *(first + own for own in book.term_members[period.id])}
                 hidden |= set(range(end)) - shown
         if self.currentIndex().column() in hidden:
             self.commit_editor()

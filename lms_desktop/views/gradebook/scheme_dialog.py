@@ -336,7 +336,6 @@ class SchemeDialog(Dialog):
         self._scale = text_edit("scheme.scale", _("Grading scale"), format_scale(scheme.scale), 200)
         pass_mark = "" if scheme.pass_mark is None else format_points(scheme.pass_mark)
         self._pass_mark = line_edit("scheme.pass_mark", _("Pass mark (%)"), pass_mark, 8)
-        self._pass_mark.setEnabled(True)
         presets = [
             (str(number), "grades", _(name), partial(self._use_preset, preset))
             for number, (name, preset) in enumerate(SCALE_PRESETS.items())
@@ -360,7 +359,6 @@ class SchemeDialog(Dialog):
                 wrap=True,
             ),
         )
-        self._late_days = None
         self._late_days = LateDaysEditor(scheme.late, context.session.zone, has_years=bool(book.course.years))
         self._add_tab(_("Late days"), self._late_days)
         self._scale_tab = self._tabs.count()
@@ -375,9 +373,7 @@ class SchemeDialog(Dialog):
             form_field(
                 _("Pass mar&k (%)"),
                 self._pass_mark,
-                _("Students with a lower total appear under Needs attention. Optional.")
-                if self._pass_mark.isEnabled()
-                else _("Available once every computer in the school is updated."),
+                _("Students with a lower total appear under Needs attention. Optional."),
             ),
         )
         self._terms = None
@@ -397,8 +393,7 @@ class SchemeDialog(Dialog):
 
     def _use_preset(self, preset: ScalePreset) -> None:
         self._scale.setPlainText(_(preset.text))
-        if self._pass_mark.isEnabled():
-            self._pass_mark.setText(format_points(preset.pass_mark))
+        self._pass_mark.setText(format_points(preset.pass_mark))
 
     def _add_tab(self, title: str, *items: LayoutItem) -> None:
         self._tabs.addTab(ScrollPage(*items, None, gap=12, padding=10), title)
@@ -407,7 +402,7 @@ class SchemeDialog(Dialog):
         old = self._book.scheme
         per_day = parse_percent(self._per_day.text())
         limit = parse_percent(self._limit.text().strip() or "100")
-        late = old.late if self._late_days is None else self._late_days.apply_to(old.late)
+        late = self._late_days.apply_to(old.late)
         scheme = replace(
             old,
             categories=self._categories.categories(),

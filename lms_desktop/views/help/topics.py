@@ -138,7 +138,6 @@ DIALOG_TOPICS = {
     "scheme": "guides/gradebook.md#set-up-the-total",
     "grade_changes": "guides/gradebook.md#change-released-grades",
     "terms": "guides/report-cards.md#define-terms",
-    "year_setup": "guides/report-cards.md#confirm-the-years-of-an-existing-school",
     "class_teachers": "guides/report-cards.md#choose-class-teachers",
     "check_card": "guides/report-cards.md#check-a-report-card",
     "records_keeper": "guides/report-cards.md#print-a-transcript",

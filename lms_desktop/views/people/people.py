@@ -33,7 +33,6 @@ from lms_desktop.views.people.invitations import show_invitations
 from lms_desktop.views.people.pending_access import PendingAccessBanner
 from lms_desktop.views.people.resets import ResetPassphrasesDialog, ToggleActiveDialog
 from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file, roster_example
-from lms_desktop.views.rollover.page import open_next_year
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.reauthentication import reauthenticate
@@ -133,7 +132,7 @@ class PeoplePage(Page):
         next_year = button(
             _("Start next &year"),
             "people.next_year",
-            on_click=lambda: self.tasks.start(open_next_year(self, context)),
+            on_click=lambda: context.navigate(Route("next_year")),
         )
         reset = button(
             _("Reset &passphrases ..."),

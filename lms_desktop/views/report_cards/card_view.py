@@ -50,12 +50,12 @@ PAGE_WIDTH = 820
 _TONES = {CardVerdict.GENUINE: "success", CardVerdict.REPLACED: "warning"}
 
 
-def subject_card(subject: CardSubject, *, counts_excused: bool) -> Card:
+def subject_card(subject: CardSubject) -> Card:
     """Build the panel of one subject."""
     heading = hbox(
         label(subject.title, "strong", wrap=True), label(subject_grade(subject), "strong"), stretch=0
     )
-    figures = describe_subject(subject, counts_excused=counts_excused)
+    figures = describe_subject(subject)
     details = (subject.teacher, figures)
     panel = Card(heading, label(" · ".join(filter(None, details)), "small", wrap=True), gap=4, padding=12)
     if subject.comment:
@@ -71,7 +71,7 @@ def _facts_card(facts: Sequence[tuple[str, str]]) -> Card:
 def card_panels(card: ReportCard, zone: str) -> list[Card]:
     """Build the panels that show a signed card."""
     panels = [_facts_card(card_facts(card, zone))]
-    panels += [subject_card(subject, counts_excused=card.counts_excused) for subject in card.text.subjects]
+    panels += [subject_card(subject) for subject in card.text.subjects]
     if card.text.comment:
         comment = label(card.text.comment, wrap=True, selectable=True)
         panels.append(Card(label(_("Class teacher's comment"), "strong"), comment, gap=4, padding=12))

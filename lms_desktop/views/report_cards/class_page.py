@@ -18,7 +18,6 @@ from lms_desktop.client.report_cards.class_cards import (
     CardLine,
     CardSheet,
     CardState,
-    new_cards_count_excused,
 )
 from lms_desktop.client.report_cards.figures import load_report_terms
 from lms_desktop.client.report_cards.outdated import describe_outdated
@@ -89,7 +88,7 @@ class ReportCardsPage(Page):
         self._linked_term_id: int | None = route.item if route.name == "report_cards" else None
         self._sheet: CardSheet | None = None
         self._headings: list[tuple[int, str]] = []
-        self._shown_subjects: tuple[tuple[CardSubject, ...], bool] | None = None
+        self._shown_subjects: tuple[CardSubject, ...] | None = None
         self._term = ReportTermChoice("report_cards.term", context.zone)
         self._term.activated.connect(lambda _index: self.refresh())
         self.table: Table[CardLine] = Table(
@@ -293,19 +292,17 @@ class ReportCardsPage(Page):
         self._name.set_full_text(line.tutee.name)
         self._problem.set_message(self._describe_problem(line), "warning")
         text = sheet.card_text(line)
-        counts_excused = new_cards_count_excused(self.session)
         if line.card and sheet.state(line) is not CardState.OUT_OF_DATE:
             text = line.card.content.text
-            counts_excused = line.card.content.counts_excused
         results = [
             _("{name}: {value}").format(name=name, value=value) for name, value in overall_results(text)
         ]
-        attendance = format_class_attendance(text, counts_excused=counts_excused)
+        attendance = format_class_attendance(text)
         self._summary.setText("\n".join(filter(None, (*results, attendance))))
-        if (text.subjects, counts_excused) != self._shown_subjects:
-            self._shown_subjects = (text.subjects, counts_excused)
+        if text.subjects != self._shown_subjects:
+            self._shown_subjects = text.subjects
             clear_layout(self._subjects)
-            panels = [subject_card(subject, counts_excused=counts_excused) for subject in text.subjects]
+            panels = [subject_card(subject) for subject in text.subjects]
             self._subjects.addLayout(vbox(*panels))
 
     def _describe_problem(self, line: CardLine) -> str:

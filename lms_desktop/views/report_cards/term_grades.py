@@ -263,7 +263,7 @@ class TermGradesPage(Page):
         sheet = self.sheet
         text = sheet.text(line)
         is_final = sheet.is_final(line)
-        can_edit = not is_final and (sheet.can_override_totals or not sheet.course.archived)
+        can_edit = not is_final
         self._editor.show_text(
             sheet.drafts, line.student, text, sheet.drafts.rival(line.student), can_edit=can_edit
         )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 
-from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses.years import load_years
@@ -28,11 +27,6 @@ from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.year_chooser import YearChooser
 
 MAX_PROBLEMS_SHOWN = 10
-
-
-async def open_next_year(parent: QWidget, context: PageContext) -> None:
-    """Go to the page. An existing school first confirms its years. Raises like `open_calendar`."""
-    context.navigate(Route("next_year"))
 
 
 class NextYearPage(Page):

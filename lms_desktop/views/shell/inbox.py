@@ -58,7 +58,6 @@ KIND_LABELS = {
     InboxKind.CLAIM: (N_("Lost work"), "warning"),
     InboxKind.TRANSFER: (N_("Transfer"), "accent"),
     InboxKind.COPY_COURSE: (N_("New year"), "accent"),
-    InboxKind.YEAR_SETUP: (N_("Notice"), "accent"),
     InboxKind.BACKUP: (N_("Backup"), "danger"),
     InboxKind.MACHINE: (N_("Computer"), "warning"),
     InboxKind.RECOVERY_KIT: (N_("Security"), "warning"),

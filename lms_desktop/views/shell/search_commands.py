@@ -15,7 +15,6 @@ from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.courses.course_page import TABS, list_tabs
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.report_cards.card_view import CheckCardDialog
-from lms_desktop.views.rollover.page import open_next_year
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.passphrase_dialogs import ChangePassphraseDialog
@@ -100,7 +99,7 @@ def _actions(parent: QWidget, context: PageContext) -> Iterator[PaletteItem]:
             lambda: start(open_calendar(parent, context)),
             _("terms, holidays"),
         )
-        yield item(_("Start next year"), "calendar", lambda: start(open_next_year(parent, context)))
+        yield item(_("Start next year"), "calendar", lambda: context.navigate(Route("next_year")))
     yield item(_("Sign out"), "sign-out", context.sign_out, _("log out, logout"))
 
 

@@ -835,10 +835,6 @@ class Shell(QWidget):
             self.navigate(route)
         elif item.kind is inbox_api.InboxKind.RECOVERY_KIT:
             show_kit_notice(self, item, self.messages)
-        elif item.kind is inbox_api.InboxKind.YEAR_SETUP:
-            from lms_desktop.views.years.calendar_dialog import open_calendar  # rarely needed
-
-            self.tasks.start(open_calendar(self, self.context))
         elif item.notice is not None:
             show_notice(self, self.session, item.notice, self.messages)
         else:

@@ -407,11 +407,7 @@ class CalendarDialog(Dialog):
 
 
 async def open_calendar(parent: QWidget, context: PageContext) -> None:
-    """Open the school calendar. An existing school first confirms its years.
-
-    Raises:
-        FeatureUnavailableError: Some computers have not been updated.
-    """
+    """Open the school calendar."""
     session = context.session
     years = await load_years(session)
     terms = await load_terms(session, deleted=True)

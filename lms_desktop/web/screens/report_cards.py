@@ -44,8 +44,8 @@ async def _load(session: Session, term: int) -> ReportCard:
     return report
 
 
-def _subject(subject: CardSubject, *, counts_excused: bool) -> Element:
-    figures = describe_subject(subject, counts_excused=counts_excused)
+def _subject(subject: CardSubject) -> Element:
+    figures = describe_subject(subject)
     details = joined(subject.teacher, figures)
     return card(
         "",
@@ -64,7 +64,7 @@ async def show(app: App, term: int) -> Element:
     return screen(
         _("Report card"),
         h("div.actions", download),
-        [_subject(subject, counts_excused=report.counts_excused) for subject in text.subjects],
+        [_subject(subject) for subject in text.subjects],
         text.comment and card(_("Class teacher's comment"), h("p.verbatim", text.comment, dir="auto")),
         card("", facts(card_facts(report, session.zone))),
         subtitle=joined(text.student, text.term),

@@ -28,21 +28,16 @@ from typing import NamedTuple
 
 import msgspec
 
-from lms_desktop.client.courses.course import archive_course
+from lms_desktop.client.courses.years import finish_year, new_year, save_calendar
 from lms_desktop.client.session import Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes, reserve_ports
 from lms_desktop.node.upgrade import open_storage
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.wire import RULES_VERSION
 from tests.bench.school_year.builder import SNAPSHOT_INTERVAL, YearBuilder
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
-
-HAS_YEARS = RULES_VERSION >= 3
-if HAS_YEARS:
-    from lms_desktop.client.courses.years import finish_year, new_year, save_calendar
-    from tests.e2e.lab import has_blob
-    from tests.support.year_archives import archive_year
+from tests.e2e.lab import has_blob
+from tests.support.year_archives import archive_year
 
 YEARS = 5
 WORKSTATIONS = 3
@@ -95,10 +90,6 @@ class AgedBuilder(YearBuilder):
         (self._folder / SchoolYear.FILE).write_bytes(msgspec.json.encode(self._year))
 
     async def _turn_year(self, number: int) -> None:
-        if not HAS_YEARS:
-            for course in self._year.courses:
-                await archive_course(self.administrator, course=course.course)
-            return
         if self.year_ids:
             await finish_year(self.administrator, self.year_ids[-1])
         year = new_year(str(number), date(number, 1, 1), date(number, 12, 31))
@@ -122,8 +113,7 @@ async def measure_ages(folder: Path, size: AgedSize) -> dict[str, float]:
         for years_ago in reversed(range(YEARS)):
             await old.teach_year(years_ago)
         metrics = {"storage_unarchived_mb": _allocated_mb(old.leader.data)}
-        if HAS_YEARS:
-            await _archive_years(old, folder / "drives")
+        await _archive_years(old, folder / "drives")
         metrics["storage_mb"] = _allocated_mb(old.leader.data)
         async with new_school(folder / "new", size) as new:
             await new.teach_year(0)

@@ -14,7 +14,7 @@ import sqlite3
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
@@ -29,6 +29,7 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -44,7 +45,6 @@ from lms_desktop.school.grading.grades import GradeDraft, GradeSeen
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
-from lms_desktop.wire import RULES_VERSION
 from tests.bench.school_year.school import (
     TIMEOUT_S,
     BulkCommand,
@@ -58,11 +58,6 @@ from tests.bench.school_year.school import (
     sign_submission,
 )
 from tests.support.course_items import add_material
-
-if TYPE_CHECKING or RULES_VERSION >= 3:
-    from lms_desktop.client.grading.grade_release import preview_release, release_grades
-else:  # The baseline is release 0.2.0.
-    from lms_desktop.client.grading.grades import preview_release, release_grades
 
 CLASSES = 6
 DUE_AFTER_MS = 60_000

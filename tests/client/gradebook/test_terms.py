@@ -16,6 +16,7 @@ from lms_desktop.assessment.grading_scheme import (
     TermWeight,
 )
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.assessment.term_totals import IssuedTotal
 from lms_desktop.client.courses.calendar_shift import CalendarShift
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
@@ -81,11 +82,15 @@ def make_book(
         replace(item, rule=structs.replace(item.rule, item=number))
         for number, (item, _) in enumerate(items, 1)
     ]
-    columns += [
-        GradeItem("Override", 20_000, GradeItemRule(slot, None), is_term_override=slot != FINAL_OVERRIDE)
-        for slot in (AUTUMN.id, SPRING.id, FINAL_OVERRIDE)
-    ]
-    line = GradebookLine(7, "Ann", "ann", (*(cell for _, cell in items), *map(graded, overrides)))
+    columns.append(GradeItem("Override", 20_000, GradeItemRule(FINAL_OVERRIDE, None)))
+    *typed, final = overrides
+    issued = tuple(
+        IssuedTotal(term.id, 100 * percent)
+        for term, percent in zip((AUTUMN, SPRING), typed, strict=True)
+        if percent is not None
+    )
+    cells = (*(cell for _, cell in items), graded(final))
+    line = GradebookLine(7, "Ann", "ann", cells, issued_totals=issued)
     course = CourseRow(1, 1, Course("History", "", ""), False, 1, True, False, False, 1, 0, len(items))
     book = Gradebook(course, scheme or GradingScheme(), None, tuple(columns), (line,), terms=(AUTUMN, SPRING))
     return changes.apply_edits(book, (), NOW)

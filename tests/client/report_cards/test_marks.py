@@ -13,7 +13,6 @@ from lms_desktop.client.report_cards.card_table import (
     is_up_to_date,
     keep_class_means,
     term_mean,
-    without_table,
 )
 from lms_desktop.client.report_cards.class_files import encode_marks
 from lms_desktop.client.report_cards.marks import convert_grade, parse_override
@@ -32,12 +31,11 @@ def maths_class(*grades: Grade, style: CardStyle = RANKED) -> list[CardText]:
 
 def class_mean(text: CardText) -> str:
     marks = text.subjects[0].marks
-    assert marks is not None
     return format_mark(marks.class_mean)
 
 
 def positions(cards: list[CardText]) -> list[str]:
-    return [format_position(text.table.position) for text in cards if text.table]
+    return [format_position(text.table.position) for text in cards]
 
 
 @pytest.mark.parametrize(
@@ -148,8 +146,3 @@ def test_comparing_two_released_cards_does_not_reveal_a_late_mark(new_grades: in
 @pytest.mark.parametrize(("label", "printed"), [("B", "89.6% (B)"), ("", "90%")])
 def test_rounding_never_contradicts_a_courses_own_grade(label: str, printed: str) -> None:
     assert format_mark(convert_grade(CardStyle(rounding=100), ReportedTotal(8960, label), "")) == printed
-
-
-def test_the_table_of_marks_invents_no_mean_for_an_older_card() -> None:
-    text = without_table(card(CardStyle(), {"Art": [50], "Maths": [80]}))
-    assert encode_marks([text]).decode().splitlines()[1] == '"","Halima Abdi","50","80","","",""'

@@ -14,10 +14,16 @@ from pypdf import PdfReader
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.reports import merge_reports
 from lms_desktop.client.report_cards.card_settings import read_logo
+from lms_desktop.client.report_cards.card_table import build_marks
 from lms_desktop.client.report_cards.pdf import render_card
 from lms_desktop.school.report_cards.card_style import CardStyle
-from lms_desktop.school.report_cards.cards import CardSubject, CardText
-from lms_desktop.school.report_cards.term_reports import AttendanceCounts, ReportedTotal, TermFigures
+from lms_desktop.school.report_cards.cards import CardSubject, CardTable, CardText
+from lms_desktop.school.report_cards.term_reports import (
+    AttendanceCounts,
+    ReportedTotal,
+    TermFigures,
+    TermReport,
+)
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE, INDIA, KENYA, card, in_class
 
 FIGURES = TermFigures(ReportedTotal(8250, "B"), ReportedTotal(7800, "C"), 2, AttendanceCounts(20, 2, 1, 1))
@@ -25,6 +31,18 @@ SENTENCE = (
     "She explains her reasoning clearly and helps others, but should check her work before submitting it. "
 )
 TEACHERS = ("Zoë Åström-Núñez", "محمد عبد الله", "प्रिया श्रीवास्तव")
+
+
+def make_subject(
+    title: str, teacher: str, figures: TermFigures | None = None, word: str = "", comment: str = ""
+) -> CardSubject:
+    """Return a row in the default style. `word` is typed over the total, which leaves the year's blank."""
+    typed_total = ReportedTotal(None, word) if word else None
+    report = TermReport(1, figures, word, comment, typed_total) if figures else None
+    marks = build_marks(CardStyle(), 1, [report], shows_year=not word)
+    return CardSubject(title, teacher, figures, word, comment, marks)
+
+
 CARD = CardText(
     school="École Riverside",
     student="ليلى الحسن",
@@ -34,16 +52,17 @@ CARD = CardText(
     last=date(2026, 12, 18).toordinal(),
     subjects=(
         *(
-            CardSubject(
+            make_subject(
                 f"Subject {n:02}", TEACHERS[n % 3], FIGURES, "", f"{SENTENCE * (n % 5 * 3)}End {n:02}."
             )
             for n in range(12)
         ),
-        CardSubject("العربية", TEACHERS[1], FIGURES, "ممتاز", "تكتب ليلى بوضوح وتشارك في كل درس (3 مرات)."),
-        CardSubject("Music", TEACHERS[2]),
+        make_subject("العربية", TEACHERS[1], FIGURES, "ممتاز", "تكتب ليلى بوضوح وتشارك في كل درس (3 مرات)."),
+        make_subject("Music", TEACHERS[2]),
     ),
     attendance=AttendanceCounts(60, 3, 2, 4),
     comment="A good term.\nक्षमा और श्रद्धा के साथ।",
+    table=CardTable(CardStyle(), ("Autumn",)),
 )
 LETTER_MARGIN_PT = (842 - 792) / 2 + 18  # what Letter paper cuts off, and a printer's unprintable edge
 
@@ -173,7 +192,7 @@ def test_twenty_subjects_and_long_names_lose_nothing_and_repeat_the_heading() ->
 
 
 def test_a_card_never_prints_the_total_that_the_teacher_replaced() -> None:
-    (page,) = pages_of(render(replace(CARD, subjects=(CardSubject("Art", "Grace", FIGURES, "Incomplete"),))))
+    (page,) = pages_of(render(replace(CARD, subjects=(make_subject("Art", "Grace", FIGURES, "Incomplete"),))))
     assert "Incomplete" in page
     assert "%" not in page
 

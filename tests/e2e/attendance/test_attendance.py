@@ -96,8 +96,6 @@ async def test_the_ledger_does_not_show_who_is_absent(classroom: Classroom) -> N
         with pytest.raises(CannotDecryptError):
             await load_taught_course(outsider, classroom.course)
     assert (await load_instructor_overview(classroom.admin)).attendance_courses == []
-    with patch.object(classroom.instructor, "rules_version", 1):
-        assert (await load_instructor_overview(classroom.instructor)).attendance_courses == ()
 
 
 def test_marks_from_an_offline_laptop_survive_a_restart_and_merge_with_a_colleagues(

@@ -4,7 +4,6 @@ import asyncio
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
@@ -30,10 +29,8 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.courses.year_end import YearEnd
-from lms_desktop.school.gradebook.grade_transfers import GradeOffer, TransferMapping, TransferOffer
+from lms_desktop.school.gradebook.grade_transfers import TransferMapping, TransferOffer
 from lms_desktop.school.gradebook.gradebook import ManualColumn
-from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
@@ -221,23 +218,20 @@ def test_ledger_does_not_show_that_a_transferred_student_has_no_extra_time(class
     asyncio.run(scenario())
 
 
-def test_offer_from_before_an_update_can_be_opened_and_replaced(classroom: Classroom) -> None:
+def test_a_new_offer_replaces_an_open_one(classroom: Classroom) -> None:
     async def scenario() -> None:
         new, mia = await move_mia(classroom), classroom.students[0].person.number
         offered = await grade_transfers.list_offerable(
             classroom.instructor, course=classroom.course, student=mia
         )
-        with patch.object(classroom.instructor, "rules_version", 1):
-            await grade_transfers.offer_grades(
-                classroom.instructor,
-                course=classroom.course,
-                student=mia,
-                target=new.course,
-                items=[offered[0].item],
-            )
-        transfer = await opened(new.instructor)
-        (record,) = await new.instructor.query(get_records, (transfer.row.offer,), new.course)
-        assert (record.type, transfer.grades) == (GradeOffer.TYPE, offered[:1])
+        await grade_transfers.offer_grades(
+            classroom.instructor,
+            course=classroom.course,
+            student=mia,
+            target=new.course,
+            items=[offered[0].item],
+        )
+        assert (await opened(new.instructor)).grades == offered[:1]
         await offer(classroom, new)
         assert (await opened(new.instructor)).grades == offered
 
@@ -335,14 +329,14 @@ def test_former_student_s_quiz_can_be_scored(classroom: Classroom) -> None:
 
 
 @pytest.mark.slow
-def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
+def test_open_offer_of_an_archived_course_survives_a_restore(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
 
     async def prepare() -> Classroom:
         new = await move_mia(classroom)
         await offer(classroom, new)
-        await classroom.admin.send(YearEnd((classroom.course,), True), label="")
+        await course.archive_course(classroom.admin, course=classroom.course, archived=True)
         await back_up(classroom.admin, share)
         return new
 
@@ -361,7 +355,6 @@ def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_pat
         transfer = await opened(ines)
         await grade_transfers.accept_offer(ines, transfer, in_order(transfer))
         assert await percents(new, ines) == [7200]
-        assert (await ines.query(get_school))[0].awaits_roster
 
     with closing(machine):
         asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))

@@ -25,27 +25,31 @@ from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.people import people
+from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery import lost_changes, restorer
+from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.support.course_imports import import_new
 from tests.support.gradebook import add_column, load, paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.terms import define_terms, save_old_override, suggest_next_year
+from tests.support.report_cards import add_tutor_group, issue_all
+from tests.support.terms import define_terms, suggest_next_year
 
 
 async def term_totals(room: Classroom, session: Session | None = None) -> list[int | None]:
     return [term.percent for term in (await load(room, session)).lines[0].terms]
 
 
-async def override_autumn(room: Classroom, autumn: int) -> None:
-    await save_old_override(room.instructor, room.course, autumn, room.students[0].person.number, 5500)
-    await editing.release_manual_grades(room.instructor, course=room.course, item=autumn)
+async def override_autumn(room: Classroom, autumn: SchoolTerm) -> None:
+    await issue_all(room.instructor, room.course, autumn, {room.students[0]: ReportText("55%")})
 
 
 def test_an_edit_never_overwrites_another_administrators(classroom: Classroom) -> None:
@@ -124,8 +128,12 @@ def test_a_term_override_follows_a_key_reset_archiving_and_an_erasure(classroom:
     async def scenario() -> None:
         staff, admin, school = classroom.instructor, classroom.admin, classroom.school
         autumn, *_others = await define_terms(admin)
-        await override_autumn(classroom, autumn.id)
-        await save_old_override(staff, classroom.course, autumn.id, classroom.students[0].person.number, 9900)
+        await add_tutor_group(admin, staff, classroom.students)
+        await override_autumn(classroom, autumn)
+        mia_id = classroom.students[0].person.number
+        await save_record(
+            staff, TermDraft("99%", ""), course=classroom.course, student=mia_id, slot=autumn.id
+        )
         (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
         mia = await school.first_sign_in(school.nodes[0], await people.reinvite(staff, person=account))
         assert (await load(classroom, mia)).lines[0].terms[0].unreadable
@@ -141,9 +149,10 @@ def test_a_term_override_follows_a_key_reset_archiving_and_an_erasure(classroom:
 
 def test_terms_and_overrides_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
     async def scenario() -> None:
+        await add_tutor_group(classroom.admin, classroom.instructor, classroom.students)
         async with abandoned_history(classroom):
             terms = await define_terms(classroom.admin)
-            await override_autumn(classroom, terms[0].id)
+            await override_autumn(classroom, terms[0])
         for username in ("ines", "omar"):
             session = await session_at(classroom.school, classroom.school.nodes[0], username)
             await eventually(partial(lost_changes.count_lost_changes, session))

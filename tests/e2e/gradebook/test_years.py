@@ -1,26 +1,24 @@
 """Totals by school year on a real node, and the years of a school that had only terms."""
 
 import asyncio
-from datetime import date, timedelta
 
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import finish_year, load_years, set_course_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.year_setup import confirm_years, preview_years
 from lms_desktop.client.report_cards.figures import load_figures
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
-from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.support.gradebook import release
-from tests.support.terms import define_terms, suggest_next_year, three_terms
+from tests.support.terms import define_terms, suggest_next_year
 
 
 async def add_course(room: Classroom, title: str, *work: tuple[int, int, int]) -> int:
@@ -85,32 +83,5 @@ def test_next_year_does_not_change_this_years_report(classroom: Classroom) -> No
         await finish_year(admin, years[0].id)
         with pytest.raises(InvalidInputError, match="This year is finished"):
             await save_terms(admin, [replace(terms[0], last=terms[0].last - 1)], loaded=terms)
-
-    asyncio.run(scenario())
-
-
-def test_confirming_the_years_of_an_existing_school_changes_no_total(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        today = date.today()
-        last_year = new_term("Last year", "Term", today - timedelta(400), today - timedelta(100))
-        terms = three_terms(today)
-        await admin.send(TermsSave((last_year, *terms)), label="")
-        old = await add_course(classroom, "Old", (-200, 6, 10))
-        await course.archive_course(admin, course=old, archived=True)
-        stale = await preview_years(admin)
-        long = await add_course(classroom, "Long", (-200, 5, 10), (1, 81, 90))
-        with pytest.raises(InvalidInputError, match="changed since"):
-            await confirm_years(admin, stale)
-        assert await reported_year(classroom, long, terms[0]) == 8600
-
-        await confirm_years(admin, await preview_years(admin))
-        past, running = await load_years(admin)
-        assert past.finished
-        assert not running.finished
-        assert (await course.get_course(admin, old)).years == (past.id,)
-        assert (await course.get_course(admin, long)).years == (past.id, running.id)
-        assert await total(classroom, old) == 6000
-        assert await reported_year(classroom, long, terms[0]) == 8600
 
     asyncio.run(scenario())

@@ -24,7 +24,6 @@ from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.paper.scripts import Script
@@ -37,6 +36,7 @@ from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.orphans import abandoned_history, grading_row
 from tests.support.polling import eventually
 from tests.support.returned_scripts import release_grade, return_quiz
+from tests.support.terms import finish_current_year
 
 
 @pytest.fixture
@@ -72,7 +72,7 @@ async def test_she_gets_what_was_released_even_after_the_years_end(
     await release_grade(staff, essay, zuri.id)
     await save_grade_draft(staff, assignment=essay, row=await her_row(classroom), points=1, feedback="")
     await return_quiz(staff, classroom.course, zuri.id)
-    await classroom.admin.send(YearEnd((classroom.course,), True), label="")
+    await finish_current_year(classroom.admin)
 
     student = await redeem(classroom, zuri.invitation)
     assert await list_pending_rewraps(student)

@@ -13,7 +13,7 @@ from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.courses.terms import load_terms, save_terms
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery.held_changes import (
@@ -23,8 +23,8 @@ from lms_desktop.client.recovery.held_changes import (
 )
 from lms_desktop.client.report_cards.figures import load_figures
 from lms_desktop.school.attendance.attendance import Mark
-from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, TermOverride
-from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.quizzes.quiz_records import QuizMark
 from lms_desktop.school.records import RecordContent
@@ -64,7 +64,7 @@ def test_a_laptops_work_is_held_after_a_reset(classroom: Classroom) -> None:
         assert all(change.manual_reason for change in await load_held_changes(omar))
         assert not (await load_register(colleague, course=course)).lessons
         day = date.today().toordinal()
-        await colleague.send(TermsSave((SchoolTerm(901, "Year", "Autumn", day - 9, day + 40),)), label="")
+        await save_terms(colleague, [SchoolTerm(901, "Year", "Autumn", day - 9, day + 40)])
         (term,) = await load_terms(colleague)
         warning = (await load_figures(colleague, course=course, term=term)).notes[0]
         assert mia.name in warning
@@ -109,13 +109,12 @@ async def test_each_kind_of_grading_record_is_accepted_as_a_draft(classroom: Cla
     course = classroom.course
     mia = classroom.students[0].person.number
     day = date.today().toordinal()
-    await classroom.admin.send(TermsSave((SchoolTerm(901, "Year", "Autumn", day - 9, day + 40),)), label="")
+    await save_terms(classroom.admin, [SchoolTerm(901, "Year", "Autumn", day - 9, day + 40)])
     departed = await add_departed_colleague(classroom, course)
     await save_record(omar, FinalOverride(6000), course=course, student=mia, slot=FINAL_OVERRIDE)
     pin = Annotation(1, 1, ("essay.pdf",), "Tom", AnnotationKind.COMMENT, text="Why?")
     records: list[tuple[RecordContent, int, int]] = [
         (FinalOverride(8500), 0, FINAL_OVERRIDE),
-        (TermOverride(7000), 0, 901),
         (TermDraft("B", "Steady work"), 0, 901),
         (QuizMark(1, ResponseMark(200, "Close")), classroom.assignment, 5),
         (AnnotationBatch(1, (pin,)), classroom.assignment, 6),
@@ -135,7 +134,6 @@ async def test_each_kind_of_grading_record_is_accepted_as_a_draft(classroom: Cla
     changes = await load_held_changes(omar)
     assert {(change.comparison.subject, *change.comparison.differences[0]) for change in changes} == {
         ("", "Grade", "60%", "85%"),
-        ("Autumn", "Grade", "", "70%"),
         ("Autumn", "Grade", "", "B"),
         ("", "Points", "", "2"),
         ("", "Annotations", "", "1"),

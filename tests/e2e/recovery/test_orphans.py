@@ -209,7 +209,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
         *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey"),
         *("KitRegister", "KitRevoke", "AdministratorAppoint", "CourseRepairKeys"),
         *("YearFilesFree", "YearFilesAttach"),
-        *("CohortSave", "CohortDelete", "CohortLink", "TutorGroupSet"),
+        *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),
         *("ClassTeachersSet", "RecordsKeeperSet", "RosterCheck"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),
         *(

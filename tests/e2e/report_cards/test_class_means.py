@@ -42,7 +42,6 @@ async def test_a_class_mean_is_kept_until_three_marks_change(classroom: Classroo
             if is_released:
                 await signing.release_cards(omar, signed)
         (subject,) = cards.card_text(first).subjects
-        assert subject.marks is not None
         return format_mark(subject.marks.class_mean)
 
     assert await first_students_class_mean("18 16 14 12 10") == "14/20"

@@ -182,7 +182,7 @@ def test_a_term_in_another_class_is_shown_if_the_signer_can_read_it(classroom: C
 
         for signer, reader, mark in ((admin, ana, 9000), (ana, admin, None)):
             (card,) = await release_all(signer, group, spring, {classroom.students[0]: signer.person.name})
-            assert [subject.marks.terms[0].value for subject in card.text.subjects if subject.marks] == [mark]
+            assert [subject.marks.terms[0].value for subject in card.text.subjects] == [mark]
             sheet = await load_card_sheet(reader, course=group, term=spring)
             assert sheet.state(sheet.lines[0]) is CardState.RELEASED
             assert ("Mia Larsen" in sheet.describe_unreadable_terms(sheet.lines)) == (reader is ana)

@@ -17,7 +17,6 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import load_years, save_calendar, set_course_years, suggest_year_after
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.explanation import format_term_totals
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -58,7 +57,6 @@ from tests.support.partners import submit_pair_work
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.script_grading import grade
-from tests.support.terms import save_old_override
 
 OUT_OF_20 = CardStyle(scale=CardScale.TWENTY, rounding=50, uses_coefficients=True)
 
@@ -224,14 +222,10 @@ def test_a_typed_grade_is_the_terms_total_everywhere(classroom: Classroom) -> No
         await issuing.set_coefficient(omar, course=classroom.course, coefficient=300)
         weights = tuple(TermWeight(term.id, 1000) for term in year.terms)
         await set_scheme(classroom, GradingScheme(weighted_by_term=True, term_weights=weights))
-        await save_old_override(omar, classroom.course, autumn.id, mia.person.number, 5500)
-        await editing.release_manual_grades(omar, course=classroom.course, item=autumn.id)
         await year.issue()
-        assert await autumn_totals(classroom) == {"55%"}
-        book = await load_gradebook(omar, course=classroom.course)
-        assert "Term grades" in editing.parse_edit(book, book.lines[0], 1, "60").error
+        assert await autumn_totals(classroom) == {"90%"}
 
-        for typed, total in (("Incomplete", "Incomplete"), ("", "55%"), ("14", "70%")):
+        for typed, total in (("Incomplete", "Incomplete"), ("", "90%"), ("14", "70%")):
             await issue_all(omar, classroom.course, autumn, {mia: ReportText(typed)})
             assert await autumn_totals(classroom) == {total}
             assert await year.states() == 2 * [IssueState.ISSUED]
@@ -239,16 +233,14 @@ def test_a_typed_grade_is_the_terms_total_everywhere(classroom: Classroom) -> No
         assert (await load_gradebook(mia, course=classroom.course)).lines[0].percent == 7750
         card, _his = await release_all(year.tom, year.group, spring)
         marks = card.text.subjects[0].marks
-        assert marks is not None
         assert list(map(format_mark, (*marks.terms, marks.year))) == ["14/20", "17/20", "15.5/20"]
-        assert card.text.table is not None
         assert (marks.coefficient, card.text.table.next_term) == (300, summer.first)
         copied = {record.row.type for record in await load_copyable_records(omar, course=classroom.course)}
         assert copied == {"grading-scheme", SubjectCoefficient.TYPE}
 
         sheet = await year.grades()
         await issuing.withdraw_reports(omar, sheet, sheet.lines)
-        assert await autumn_totals(classroom) == {"55%"}
+        assert await autumn_totals(classroom) == {"90%"}
 
     play(classroom, scenario)
 

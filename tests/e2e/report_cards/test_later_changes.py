@@ -15,6 +15,7 @@ from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import course, staff
+from lms_desktop.client.courses.course import archive_course
 from lms_desktop.client.gradebook import editing, grade_transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
@@ -36,7 +37,6 @@ from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.assignments import AssignmentEdit
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.report_cards.card_style import CardStyle
@@ -128,9 +128,9 @@ def test_the_course_that_a_student_took_at_the_terms_end_reports_on_it(classroom
     play(classroom, scenario)
 
 
-@pytest.mark.parametrize("has_year_ended", [False, True])
+@pytest.mark.parametrize("is_archived", [False, True])
 def test_a_new_tutor_group_does_not_replace_a_card_with_an_incomplete_one(
-    classroom: Classroom, has_year_ended: bool
+    classroom: Classroom, is_archived: bool
 ) -> None:
     async def scenario(year: Year) -> None:
         admin = classroom.admin
@@ -138,8 +138,9 @@ def test_a_new_tutor_group_does_not_replace_a_card_with_an_incomplete_one(
         card, _his = await year.release()
         mia = classroom.students[0]
         (old,) = await admin.query(list_cohorts)
-        if has_year_ended:
-            await admin.send(YearEnd((classroom.course, year.group), True), label="")
+        if is_archived:
+            for course_id in (classroom.course, year.group):
+                await archive_course(admin, course=course_id, archived=True)
         await cohorts.save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia.person.number])
         ana = await year.add_instructor("Ana")
         cards = await year.cards(ana, await add_tutor_group(admin, ana, [mia], "Form 9C"))

@@ -16,6 +16,7 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.cli import verify
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.class_teachers import clear_class_teachers
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.courses.terms import save_terms
@@ -35,17 +36,16 @@ from lms_desktop.client.report_cards.drafts import ReportText, RivalText
 from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.own_cards import load_own_card, load_own_cards
 from lms_desktop.client.report_cards.pdf import render_card
-from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
 from lms_desktop.client.report_cards.wording import card_facts
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.records import get_records, list_records
 from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
+from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet
 from lms_desktop.school.report_cards.term_reports import (
     AttendanceCounts,
     ReportedTotal,
@@ -64,7 +64,7 @@ from tests.support.gradebook import add_column, paste, release, set_scheme
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.terms import define_terms
+from tests.support.terms import define_terms, finish_current_year
 
 
 def text_of(pdf: bytes) -> str:
@@ -202,7 +202,7 @@ def test_a_modified_app_can_neither_read_nor_redirect_reports(classroom: Classro
         (cohort,) = await eve.query(list_cohorts)
         await cohorts.link_cohort(eve, course=club, cohort=cohort.cohort)
         with pytest.raises(CommandRejectedError):
-            await set_tutor_group(eve, cohort=cohort.cohort, course=club)
+            await eve.send(ClassTeachersSet(cohort.cohort, club, (eve.person.number,)), label="")
         await year.issue("x")
         hers, his = await omar.query(list_records, TermReport.TYPE, 0, classroom.course)
         assert len(hers.ciphertext) == len(his.ciphertext)
@@ -346,7 +346,7 @@ def test_students_move_between_tutor_groups_and_classes(classroom: Classroom) ->
         assert [card.content for card in await load_own_cards(mia)] == [second]
         assert await year.verdict(await read_blob(mia, first.blob)) is CardVerdict.REPLACED
 
-        await set_tutor_group(admin, cohort=old.cohort, course=None)
+        await clear_class_teachers(admin, cohort=old.cohort)
         sheet = await year.grades()
         with pytest.raises(InvalidInputError, match="no class teacher"):
             await issuing.issue_reports(omar, sheet, sheet.lines)
@@ -372,7 +372,7 @@ def test_cards_follow_new_keys_the_year_end_and_erasure(classroom: Classroom) ->
         for session, number in ((classroom.instructor, classroom.course), (ana, year.group)):
             assert not (await copy.preview_copy(session, course=number, days=365)).records
 
-        await admin.send(YearEnd((classroom.course, year.group), True), label="")
+        await finish_current_year(admin)
         mia = await year.reset(classroom.students[0])
         with pytest.raises(CannotDecryptError):
             await load_own_card(mia, year.term.id)
@@ -540,7 +540,7 @@ def test_a_card_stays_genuine_when_the_next_terms_card_is_signed(classroom: Clas
     play(classroom, scenario)
 
 
-def test_a_card_keeps_the_attendance_that_it_was_signed_with(classroom: Classroom) -> None:
+def test_a_card_and_its_pdf_do_not_count_excused_absences(classroom: Classroom) -> None:
     async def scenario(year: Year) -> None:
         tom = year.tom
         today = to_local(await tom.now_ms(), tom.zone).date()
@@ -548,19 +548,9 @@ def test_a_card_keeps_the_attendance_that_it_was_signed_with(classroom: Classroo
             marks = {student.person.number: mark for student in classroom.students}
             await mark_lesson(tom, year.group, LessonKey(today - timedelta(days)), marks)
         await year.issue()
-        sheet = await year.cards()
-        tom.rules_version = 2
-        await signing.sign_cards(tom, sheet, sheet.lines[:1])
-        await tom.refresh_settings()
-
-        old, new = await year.release()
-
-        assert await year.card_states() == 2 * [CardState.RELEASED]
-        for card, attendance in (
-            (old, "Attended 1 of 2 lessons, 1 excused absence"),
-            (new, "Attended 1 of 1 lesson, 1 excused absence (not counted)"),
-        ):
-            assert dict(card_facts(card, tom.zone))["Attendance"] == attendance
-            assert attendance in text_of(await read_blob(tom, card.blob))
+        card, _his = await year.release()
+        attendance = "Attended 1 of 1 lesson, 1 excused absence (not counted)"
+        assert dict(card_facts(card, tom.zone))["Attendance"] == attendance
+        assert attendance in text_of(await read_blob(tom, card.blob))
 
     play(classroom, scenario)

@@ -73,7 +73,6 @@ STRUCTURAL_FIELDS = {
     ("CourseProvision", "generation"),
     ("DraftSave", "schedule.commitment"),
     ("CohortCreate", "added"),
-    ("CohortCreate", "removed"),
     ("CohortSave", "added"),
     ("CohortSave", "removed"),
     ("CourseSetGroup", "students"),

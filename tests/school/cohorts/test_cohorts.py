@@ -4,6 +4,7 @@ import pytest
 
 from lms_desktop.school.audit.audit import Purge, list_name_entries
 from lms_desktop.school.cohorts.cohorts import (
+    CohortCreate,
     CohortDelete,
     CohortLink,
     CohortSave,
@@ -20,7 +21,7 @@ from tests.school.world import ADMIN, Classroom
 
 
 def _add_linked(classroom: Classroom, *members: int) -> int:
-    cohort = classroom.world.accept(ADMIN, CohortSave(None, "7A", members, ()))
+    cohort = classroom.world.accept(ADMIN, CohortCreate("7A", members))
     classroom.world.accept(classroom.instructor, CohortLink(classroom.course, cohort, True))
     return cohort
 

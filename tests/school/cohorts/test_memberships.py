@@ -9,7 +9,7 @@ from lms_desktop.client.attendance.merging import merge_saves
 from lms_desktop.client.attendance.register import to_attendees
 from lms_desktop.school.attendance.attendance import list_attendees
 from lms_desktop.school.audit.audit import Purge
-from lms_desktop.school.cohorts.cohorts import CohortLink, CohortSave
+from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortLink, CohortSave
 from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.courses import (
     CourseArchive,
@@ -20,15 +20,18 @@ from lms_desktop.school.courses.courses import (
 )
 from lms_desktop.school.courses.memberships import MembershipPeriod, list_membership_periods
 from lms_desktop.school.deadlines import DAY, enforced_due, to_local
-from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
+from lms_desktop.school.gradebook.calendar import CalendarSave
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet
 from lms_desktop.school.report_cards.closed_terms import TermClose
 from lms_desktop.school.report_cards.term_reports import list_expected_reports, list_term_students
-from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet, tutor_group_of
+from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
 from lms_desktop.school.submissions.submission_status import list_gradebook_statuses
+from lms_desktop.school.years import SchoolYear
 from tests.school.world import ADMIN, START, Classroom, fake_encrypted_item
 
 AUTUMN = 1
@@ -53,14 +56,15 @@ class Form:
         self.zoe = room.outsider
         autumn = SchoolTerm(AUTUMN, "Year", "Autumn", day(0).toordinal(), day(49).toordinal())
         spring = SchoolTerm(SPRING, "Year", "Spring", day(50).toordinal(), day(99).toordinal())
-        self.world.accept(ADMIN, TermsSave((autumn, spring)))
+        year = SchoolYear(1, "Year", autumn.first, spring.last)
+        self.world.accept(ADMIN, CalendarSave((year,), (autumn, spring), default_year=year.id))
         self.cohort, self.group = self.add_class(self.zoe)
         self.world.accept(ADMIN, CohortLink(room.course, self.cohort, True))
 
     def add_class(self, *students: int) -> tuple[int, int]:
-        cohort = self.world.accept(ADMIN, CohortSave(None, "7A", students, ()))
+        cohort = self.world.accept(ADMIN, CohortCreate("7A", students))
         group = self.world.add_course(self.room.other_instructor)
-        self.world.accept(ADMIN, TutorGroupSet(cohort, group))
+        self.world.accept(ADMIN, ClassTeachersSet(cohort, group, (self.room.other_instructor,)))
         return cohort, group
 
     def go_to(self, number: int) -> None:
@@ -218,14 +222,14 @@ def test_a_class_that_is_reused_keeps_its_earlier_tutor_group_for_earlier_terms(
     form.go_to(52)
     form.world.accept(ADMIN, CourseArchive(form.group, True))
     new_group = form.world.add_course(form.room.instructor)
-    form.world.accept(ADMIN, TutorGroupSet(form.cohort, new_group))
+    form.world.accept(ADMIN, ClassTeachersSet(form.cohort, new_group, (form.room.instructor,)))
     assert form.groups(form.zoe) == [form.group, new_group]
 
 
 def test_moving_to_a_class_without_a_teacher_does_not_send_grades_to_the_old_one(form: Form) -> None:
     form.go_to(10)
     form.leave()
-    form.world.accept(ADMIN, CohortSave(None, "7B", (form.zoe,), ()))
+    form.world.accept(ADMIN, CohortCreate("7B", (form.zoe,)))
     assert form.groups(form.zoe) == [0, 0]
 
 

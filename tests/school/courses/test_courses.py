@@ -20,7 +20,6 @@ from lms_desktop.school.courses.materials import (
     MaterialPublish,
     MaterialRead,
 )
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, enforced_due
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.outcomes import Outcome
@@ -305,7 +304,7 @@ def test_unknown_course_or_material_is_rejected(classroom: Classroom) -> None:
 
 def test_work_due_while_a_course_was_archived_does_not_become_missing(classroom: Classroom) -> None:
     world = classroom.world
-    world.accept(ADMIN, YearEnd((classroom.course,), True))
+    world.accept(ADMIN, CourseArchive(classroom.course, True))
     world.now += 30 * DAY
     world.accept(classroom.instructor, CourseArchive(classroom.course, False))
     (status,) = list_student_statuses(world.db, classroom.ann)

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from lms_desktop.school.cohorts.cohorts import CohortSave
+from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortSave
 from lms_desktop.school.courses.courses import Course, CourseSetGroup, CourseSetStaff
 from lms_desktop.school.gradebook.calendar import CalendarSave, YearFinish
 from lms_desktop.school.outcomes import Outcome
@@ -47,7 +47,7 @@ def test_a_promotion_is_tentative_until_confirmed_and_stays_in_its_year(classroo
     world = classroom.world
     student = classroom.outsider
     world.accept(ADMIN, YEARS)
-    cohort = world.accept(ADMIN, CohortSave(None, "8A", (), (), 2))
+    cohort = world.accept(ADMIN, CohortCreate("8A", (), 2))
     promotion = RolloverSave(2, students=(StudentClasses(student, (cohort,)),))
     assert world.dry_run(ADMIN, replace(promotion, year=1)) is Outcome.UNKNOWN_COHORT
     world.accept(ADMIN, promotion)

@@ -1,7 +1,7 @@
 """What the end of a school year would leave unfinished."""
 
 from lms_desktop.school.courses.assignments import AssignmentArchive
-from lms_desktop.school.courses.year_end import list_ending_courses
+from lms_desktop.school.rollover.promotions import list_unreleased_counts
 from tests.school.world import Classroom
 
 
@@ -9,7 +9,7 @@ def test_year_end_counts_first_and_later_drafts_but_not_released_grades(classroo
     world, staff, essay = classroom.world, classroom.instructor, classroom.assignment
 
     def drafts() -> int:
-        (row,) = list_ending_courses(world.db)
+        (row,) = list_unreleased_counts(world.db)
         return row.drafts
 
     world.accept(classroom.bo, world.make_submission(essay))
@@ -26,5 +26,5 @@ def test_year_end_ignores_the_draft_grades_of_an_archived_assignment(classroom: 
     world = classroom.world
     world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
     world.accept(classroom.instructor, AssignmentArchive(classroom.assignment, True))
-    (course,) = list_ending_courses(world.db)
+    (course,) = list_unreleased_counts(world.db)
     assert course.drafts == 0

@@ -5,8 +5,7 @@ from msgspec.structs import replace
 
 from lms_desktop.school import deadlines, limits, rules
 from lms_desktop.school.courses import assignments
-from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol
-from lms_desktop.school.courses.year_end import YearEnd
+from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, CourseUnenrol
 from lms_desktop.school.deadlines import Timing
 from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.lifecycle import (
@@ -272,7 +271,7 @@ def test_a_clock_correction_moves_every_recorded_time() -> None:
     world.accept(school.instructor, CourseEnrol(school.course, (school.bo,)))
     world.accept(school.ann, world.make_exchange(school.course))
     world.add_thread(school.ann, school.course)
-    world.accept(ADMIN, YearEnd((school.course,), False))
+    world.accept(ADMIN, CourseArchive(school.course, True))
     shift_timestamps_back(world.db, START, world.now, 365 * DAY)
     columns = world.db.execute(
         "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"

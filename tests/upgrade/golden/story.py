@@ -27,7 +27,7 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.audit.retention import set_retention
-from lms_desktop.client.class_teachers import set_class_teachers, set_records_keeper
+from lms_desktop.client.class_teachers import clear_class_teachers, set_class_teachers, set_records_keeper
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
@@ -101,14 +101,11 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, S
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
-from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
-from lms_desktop.school.gradebook.grade_transfers import GradeOffer
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
     FinalOverride,
     SchemeConflictClosed,
-    TermOverride,
 )
 from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
@@ -268,6 +265,7 @@ class Story:
         await self.mia.send(AppearanceSet("dark", 125), label="Appearance")
         await end_lesson(self.staff, course=self.course)
         cohort = await cohorts.save_cohort(admin, title="10A")
+        await clear_class_teachers(admin, cohort=cohort)
         await cohorts.save_cohort(admin, title="10A", cohort=cohort, added=[self.mia.person.number])
         await cohorts.link_cohort(self.staff, course=self.course, cohort=cohort)
         await cohorts.delete_cohort(admin, cohort=await cohorts.save_cohort(admin, title="10B"))
@@ -291,7 +289,6 @@ class Story:
         following = new_term("This year", "Term 2", today + 2 * month, today + 3 * month)
         await save_terms(self.admin, [term, following])
         await save_terms(self.admin, [replace(following, name="Second term")], loaded=[following])
-        self._term = term.id
         (year,) = await load_years(self.admin)
         await set_course_years(self.staff, course=self.course, years=[year.id])
         last_year = new_year("Last year", today - 13 * month, today - 3 * month)
@@ -773,9 +770,6 @@ class Story:
         await records.save_record(
             staff, FinalOverride(8800), course=here, student=yusuf, slot=FINAL_OVERRIDE, release=True
         )
-        await records.save_record(
-            staff, TermOverride(9100), course=here, student=yusuf, slot=self._term, release=True
-        )
         following = self.ids["next course"] = (
             await course.create_course(staff, Course("Next", "N", ""))
         ).record_id
@@ -783,13 +777,10 @@ class Story:
         await post_to_course(staff, course=here, item=page.record_id, target=PostTarget(following))
         await course.enrol(staff, course=following, students=(yusuf,))
         await seed_gradebook(staff, following, ())
-        offered = await grade_transfers.list_offerable(staff, course=here, student=yusuf)
-        older_format = GradeOffer(tuple(grade for grade in offered if not grade.missing))
-        await records.save_record(staff, older_format, course=here, student=yusuf, slot=following)
         await grade_transfers.offer_grades(staff, course=here, student=yusuf, target=following)
         transfer = await grade_transfers.open_offer(staff, (await grade_transfers.list_offers(staff))[0])
         await grade_transfers.accept_offer(staff, transfer, transfer.mapping)
-        await admin.send(YearEnd((following,), True), label="")
+        await course.archive_course(admin, course=following, archived=True)
         await course.archive_course(staff, course=following, archived=False)
         await course.unenrol(staff, course=here, student=zofia)
         await set_retention(admin, 24)

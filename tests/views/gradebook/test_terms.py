@@ -11,7 +11,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import sign_in
-from tests.support.terms import define_terms, save_old_override
+from tests.support.terms import define_terms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.gradebook_page import mia
@@ -117,20 +117,19 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     omar.wait_until(lambda: mia(omar).percent == 8400)  # 0.4 × 90 + 0.6 × 80
     assert "not in any term" not in omar.visible_text()
 
-    omar.run(save_old_override(omar.window.session, course, spring.id, mia(omar).student, 6500))
     choose(omar, "gradebook.term", "Spring")
     omar.choose_menu_item("gradebook.more", "gradebook.more.add")
     omar.type("column_dialog.title", "Oral")
     omar.press("column_dialog.ok")
     omar.wait_until_closed("column_dialog")
-    columns = ["Participation / Out of 10", "Oral / Out of 10", "Spring override / See Term grades"]
+    columns = ["Participation / Out of 10", "Oral / Out of 10"]
     omar.wait_until(lambda: list(shown(omar)) == ["Total / Spring", *columns] and mia(omar).terms)
     select(omar, columns[1])
-    QGuiApplication.clipboard().setText("4\t70")
-    omar.press_keys("Ctrl+V")  # The 70 is refused, because an earlier override can only be cleared here.
+    QGuiApplication.clipboard().setText("5")
+    omar.press_keys("Ctrl+V")
     omar.press("paste_grades.ok")
     omar.wait_until_closed("paste_grades")
-    omar.wait_until(lambda: select(omar, columns[2]) == "65%")
+    omar.wait_until(lambda: select(omar, columns[1]) == "5")
     omar.press("gradebook.release")
     omar.press("release_column.ok")
     omar.wait_until(lambda: mia(omar).percent == 7500)  # 0.4 × 90 + 0.6 × 65
@@ -200,7 +199,7 @@ def test_gradebook_opens_on_the_current_term_with_one_total(open_app) -> None:
     totals = [f"Total / {name}" for name in ("Whole year", "Autumn", "Spring", "Summer")]
     assert other_than_grades() == totals
     select(omar, list(shown(omar))[-1])
-    QGuiApplication.clipboard().setText("4\t70")
+    QGuiApplication.clipboard().setText("5")
     omar.press_keys("Ctrl+V")
     omar.wait_for_text("do not fit in the gradebook")
 

@@ -1,12 +1,13 @@
-"""A year's end, an August resit and a leaver's transcript, in a school that release 0.2.0 wrote.
+"""A year's end, an August resit and a leaver's transcript.
 
 Every change is made in a real window. Mia moves up, Yusuf leaves, and a newcomer has his name.
 """
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,18 +15,32 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client import formatting
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.cohorts.cohorts import link_cohort, load_cohorts
+from lms_desktop.client.courses.course import create_course, enrol, list_courses
+from lms_desktop.client.courses.drafts import publish
+from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.courses.years import load_years
+from lms_desktop.client.gradebook.editing import release_manual_grades
+from lms_desktop.client.gradebook.settings import parse_scale
+from lms_desktop.client.people.people import NewPerson, add_person
+from lms_desktop.client.report_cards.wording import format_code
 from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role
-from lms_desktop.demo.school import DemoPerson, DemoSchool, wait_for_voters
-from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.gradebook.calendar import CalendarSave
-from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.deadlines import DAY, from_local
+from lms_desktop.school.report_cards.cards import ReportCard
+from tests.e2e.lab import COURSE, Classroom, create_classroom
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.gradebook import add_column, paste, release, set_scheme
 from tests.support.pdf_text import text_of
 from tests.support.polling import eventually
-from tests.upgrade.golden.opening import another_computer, unpack
-from tests.upgrade.golden.release import RELEASES, GoldenSchool
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.upgrade.golden.opening import another_computer
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.runner import Runner
@@ -33,23 +48,21 @@ from tests.views.runner import Runner
 LAST_DAY_OF_YEAR = 90
 DAY_IN_AUGUST = 230
 DAY_YEARS_LATER = 1300
-GEOMETRY = "Géométrie Γεωμετρία"
-ROLES = {"ines": Role.ADMINISTRATOR, "omar": Role.INSTRUCTOR, "tariq": Role.INSTRUCTOR}
 ROSTER = "Nom;Prénom;Classe\r\nDemir;Yusuf;10A\r\nBlanc;Léa;10A\r\nLarsen;Mia;11A\r\n"
 
 
 @dataclass
-class UpdatedSchool:
-    golden: GoldenSchool
+class Story:
     school: DemoSchool
     run: Runner
+    first_morning_ms: int
+    first_card: ReportCard
 
     @contextmanager
     def on_day(self, day: int) -> Iterator[None]:
-        """Run the school's computer this many days after the school was written."""
-        with another_computer(self.school.folder, self.golden.written_ms + day * DAY) as node:
+        """Run the school's computer this many days after the school was created."""
+        with another_computer(self.school.folder, self.first_morning_ms + day * DAY) as node:
             self.school.nodes = (node,)
-            Preferences(node.user_data).language = "en"  # The school's language is French.
             self.run(node.wait_until_ready())
             self.run(wait_for_voters((node,)))
             yield
@@ -63,14 +76,46 @@ class UpdatedSchool:
             actor.close()
 
 
+async def teach_the_year(room: Classroom) -> ReportCard:
+    """Release the grades of two terms, and return Mia's card for the first. Yusuf has no class yet."""
+    admin = room.admin
+    omar = room.instructor
+    mia, yusuf = (student.person.number for student in room.students)
+    invitation = await add_person(admin, person=NewPerson("tariq", "Tariq Aziz", Role.INSTRUCTOR))
+    await room.school.first_sign_in(room.school.nodes[0], invitation)
+    today = await school_today(admin)
+    first = new_term("This year", "Term 1", today - timedelta(30), today + timedelta(30))
+    second = new_term("This year", "Term 2", today + timedelta(60), today + timedelta(LAST_DAY_OF_YEAR))
+    await save_terms(admin, [first, second])
+
+    oral = await add_column(room)
+    scale = parse_scale("A 90\nB 80\nC 70\nD 60\nF 0")
+    await set_scheme(room, GradingScheme(rules=(GradeItemRule(oral, term=second.id),), scale=scale))
+    await paste(room, "16\t9.2\n12\t6.1")
+    await release(room, room.assignment)
+    await release_manual_grades(omar, course=room.course, item=oral)
+    other = (await create_course(omar, Course("Next", "N", ""))).record_id
+    await enrol(omar, course=other, students=(yusuf,))
+    await publish(omar, course=other, content=Material("Posted", text="For every year"))
+
+    group = await add_tutor_group(admin, omar, [mia], "10A")
+    (cohort,) = await load_cohorts(admin)
+    await link_cohort(admin, course=room.course, cohort=cohort.cohort)
+    await issue_all(omar, room.course, first)
+    (card,) = await release_all(omar, group, first)
+    return card
+
+
 @pytest.fixture
-def updated(run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> UpdatedSchool:
+def story(run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Story:
     # `another_computer` moves only `time.time`, and the screens must follow it.
     monkeypatch.setattr(formatting, "time", SimpleNamespace(time_ns=lambda: int(time.time() * 1e9)))
-    golden = unpack(RELEASES / "0.2.0", tmp_path)
-    school = DemoSchool(tmp_path, ("A",))
-    school.people = [DemoPerson(name, name, role, golden.passphrases[name]) for name, role in ROLES.items()]
-    return UpdatedSchool(golden, school, run)
+    with closing(DemoSchool(tmp_path, ("A",))) as school:
+        room = run(create_classroom(school, students=2))
+        first_card = run(teach_the_year(room))
+        today = run(school_today(room.admin))
+    morning = datetime(today.year, today.month, today.day, 8)
+    return Story(school, run, from_local(morning, room.admin.zone), first_card)
 
 
 def read_table(actor: Actor, name: str) -> list[list[str]]:
@@ -118,16 +163,6 @@ def release_cards(actor: Actor) -> None:
     actor.wait_for_text("1 report card released")
 
 
-def confirm_years(ines: Actor) -> None:
-    ines.wait_until(lambda: ines.window.session.supports(CalendarSave))  # The update finishes by itself.
-    ines.press("nav.school_settings")
-    ines.press("settings.terms", settle=False)
-    preview = ines.find("year_setup.preview")
-    ines.wait_until(lambda: GEOMETRY in preview.toPlainText())
-    ines.press("year_setup.ok", settle=False)
-    ines.press("terms.cancel")
-
-
 def name_class_teacher_and_keeper(ines: Actor, recovery_key: str) -> None:
     ines.press("nav.people")
     ines.press("people.classes")
@@ -151,9 +186,9 @@ def name_class_teacher_and_keeper(ines: Actor, recovery_key: str) -> None:
 
 
 def issue_grades(omar: Actor) -> None:
-    open_course(omar, GEOMETRY, "gradebook")
+    open_course(omar, COURSE.title, "gradebook")
     omar.press("gradebook.term_grades")
-    assert [row[1] for row in read_table(omar, "term_grades.students")] == ["92.36% (A)", "60.82% (D)"]
+    assert [row[1] for row in read_table(omar, "term_grades.students")] == ["92% (A)", "61% (D)"]
     omar.press("term_grades.issue", settle=False)
     accept(omar, "issue_grades")
     omar.wait_for_text("Issued: 2 of 2")
@@ -170,7 +205,7 @@ def end_year(ines: Actor) -> None:
     ines.press("next_year.start", settle=False)
     assert "cannot be opened again" in ines.visible_text(ines.dialog("start_year"))
     accept(ines, "start_year")
-    ines.wait_until(lambda: "2027–28 is ready" in ines.visible_text(ines.page))
+    ines.wait_until(lambda: " is ready" in ines.visible_text(ines.page))
 
 
 def import_roster(ines: Actor, path: Path) -> None:
@@ -189,9 +224,9 @@ def import_roster(ines: Actor, path: Path) -> None:
 def check_this_years_people(ines: Actor) -> None:
     ines.press("nav.people")
     courses = {row[1]: row[4] for row in read_table(ines, "people.table")}
-    assert courses["omar"] == f"{GEOMETRY}, Next"
+    assert courses["omar"] == f"Next, {COURSE.title}"
     ines.press("people.reset_many")
-    ines.find("reset.group").setCurrentText(f"Course: {GEOMETRY}")
+    ines.find("reset.group").setCurrentText(f"Course: {COURSE.title}")
     assert len(ines.dialog("reset").choices.selected_people()) == 2, "Mia took last year's course"
 
 
@@ -202,13 +237,14 @@ def check_new_course(omar: Actor) -> None:
     omar.run(eventually(has_copied))
     open_course(omar, "Next", "plan")
     omar.wait_for_text("Posted")
-    open_course(omar, GEOMETRY, "gradebook")
+    open_course(omar, COURSE.title, "gradebook")
     omar.press("gradebook.term_grades")
-    assert read_choices(omar, "term_grades.term") == ["Term 1 (2027–28)", "Term 2 (2027–28)"]
+    _old, new = omar.run(load_years(omar.window.session))
+    assert read_choices(omar, "term_grades.term") == [f"Term 1 ({new.name})", f"Term 2 ({new.name})"]
 
 
 def correct_grades(omar: Actor) -> None:
-    open_course(omar, GEOMETRY, "gradebook", archived=True)
+    open_course(omar, COURSE.title, "gradebook", archived=True)
     omar.press("gradebook.term_grades")
     for student, grade in (("Mia Larsen", "95"), ("Yusuf Demir", "75")):
         select_row(omar, "term_grades.students", student)
@@ -216,7 +252,7 @@ def correct_grades(omar: Actor) -> None:
         omar.type("correct_grade.grade", grade)
         omar.type("correct_grade.reason", "August resit")
         accept(omar, "correct_grade")
-    open_course(omar, "Form 10", "report_cards", archived=True)
+    open_course(omar, "10A", "report_cards", archived=True)
     assert read_choices(omar, "report_cards.term") == ["Term 1 (This year)", "Term 2 (This year)"]
     assert read_table(omar, "report_cards.students") == [["Mia Larsen", "Out of date", "95% (A)"]]
     release_cards(omar)
@@ -228,11 +264,11 @@ def show_transcript(ines: Actor, username: str) -> str:
     return ines.visible_text(ines.page)
 
 
-def print_leavers_transcript(ines: Actor, path: Path) -> None:
+def print_leavers_transcript(ines: Actor, first_card: ReportCard, path: Path) -> None:
     assert "No report cards yet" in show_transcript(ines, "yusuf.demir")
     mias = show_transcript(ines, "mia")
     assert "95% (A)" in mias
-    assert "8153-0893-8263" in mias, "the card that 0.2.0 signed is still the current one"
+    assert format_code(first_card.code) in mias, "the first term's card is still the current one"
 
     warning = "on no signed card"
     assert warning in show_transcript(ines, "yusuf"), "his class teacher never signed the corrected card"
@@ -244,31 +280,29 @@ def print_leavers_transcript(ines: Actor, path: Path) -> None:
     ines.wait_for_text(f"Exported {path.name}")
     text = " ".join(text_of(path.read_bytes()).split())
     assert "Yusuf Demir" in text
-    assert "75 % (C)" in text
+    assert "75% (C)" in text
 
 
 @pytest.mark.slow
-@pytest.mark.real_kdf
-def test_a_year_ends_and_a_leaver_resits(updated: UpdatedSchool, tmp_path: Path) -> None:
-    with updated.on_day(LAST_DAY_OF_YEAR):
-        with updated.signed_in("ines") as ines:
-            confirm_years(ines)
-            name_class_teacher_and_keeper(ines, updated.golden.recovery_key)
-        with updated.signed_in("omar") as omar:
+def test_a_year_ends_and_a_leaver_resits(story: Story, tmp_path: Path) -> None:
+    with story.on_day(LAST_DAY_OF_YEAR):
+        with story.signed_in("ines") as ines:
+            name_class_teacher_and_keeper(ines, read_recovery_key(tmp_path / "recovery-kit.pdf"))
+        with story.signed_in("omar") as omar:
             issue_grades(omar)
-            open_course(omar, "Form 10", "report_cards")
+            open_course(omar, "10A", "report_cards")
             release_cards(omar)
-        with updated.signed_in("tariq") as tariq:
+        with story.signed_in("tariq") as tariq:
             open_course(tariq, "12A", "report_cards")
             release_cards(tariq)
-        with updated.signed_in("ines") as ines:
+        with story.signed_in("ines") as ines:
             end_year(ines)
             import_roster(ines, tmp_path / "roster.csv")
-    with updated.on_day(DAY_IN_AUGUST):
-        with updated.signed_in("ines") as ines:
+    with story.on_day(DAY_IN_AUGUST):
+        with story.signed_in("ines") as ines:
             check_this_years_people(ines)
-        with updated.signed_in("omar") as omar:
+        with story.signed_in("omar") as omar:
             check_new_course(omar)
             correct_grades(omar)
-    with updated.on_day(DAY_YEARS_LATER), updated.signed_in("ines") as ines:
-        print_leavers_transcript(ines, tmp_path / "transcript.pdf")
+    with story.on_day(DAY_YEARS_LATER), story.signed_in("ines") as ines:
+        print_leavers_transcript(ines, story.first_card, tmp_path / "transcript.pdf")

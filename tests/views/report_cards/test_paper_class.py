@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from io import BytesIO
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from PIL import Image
@@ -86,16 +85,7 @@ def scan_and_grade(omar: Actor, test: int, scan: Path) -> None:
 
 
 def release(omar: Actor) -> None:
-    """The first try is in a school that still has a computer with release 0.2.0."""
-    version_2 = property(lambda _session: 2, lambda _session, _version: None)
-    with patch.object(Session, "rules_version", version_2, create=True):
-        omar.press("grading.release")
-        dialog = omar.find("release")
-        assert "needs an update on all the school's computers" in omar.visible_text(dialog)
-        assert not dialog.submit_button.isEnabled()
-        dialog.reject()
     omar.press("grading.release")
-    assert "needs an update" not in omar.visible_text(omar.dialog("release"))
     omar.press("release.ok")
     omar.wait_until_closed("release")
 

@@ -67,7 +67,7 @@ def test_every_inbox_kind_has_label_and_route(kind: InboxKind) -> None:
     for role in Role:
         route = route_for_item(InboxItem(kind, "k", "t", "a", 1, 2, 3), role)
         assert route is None or route.name in PAGES
-        without_page = (InboxKind.UNSYNCED, InboxKind.REJECTED, InboxKind.RECOVERY_KIT, InboxKind.YEAR_SETUP)
+        without_page = (InboxKind.UNSYNCED, InboxKind.REJECTED, InboxKind.RECOVERY_KIT)
     assert (route is None) == (kind in without_page)
 
 

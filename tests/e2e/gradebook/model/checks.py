@@ -188,7 +188,7 @@ def check_preview(
             if change.title in before.terms:
                 expect(f"term total before {change}", _number(change.before), old.terms.get(change.title))
                 terms[change.title] = _number(change.after)
-            elif change.title and not change.title.endswith(" override"):
+            elif change.title:
                 expect(f"grade before {change}", _ratio(change.before), old.grades[change.title])
                 grades[change.title] = _ratio(change.after)
         new = after.view(name)
@@ -210,6 +210,6 @@ async def check_issued(
     sheet = await load_term_sheet(staff, course=course, term=term)
     for line in (line for line in sheet.lines if line.issued):
         name = line.tutee.username
-        has_changed = model.term_totals(name).get(term.name) != issued[name][0]
+        has_changed = model.calculated_term_total(name, term.name) != issued[name][0]
         is_told = any(change.startswith("Term total") for change in sheet.changes(line))
         expect(f"out-of-date report of {name}", is_told, has_changed)

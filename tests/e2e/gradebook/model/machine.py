@@ -84,6 +84,7 @@ from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.recovery import held_changes
 from lms_desktop.client.report_cards import issuing
+from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.submissions.submit import has_submitted_since, wait_for_submission
@@ -109,7 +110,6 @@ from tests.support.quiz_scripts import decide, scan_script
 from tests.support.report_cards import add_tutor_group
 from tests.support.scripts import give_script, page_jpeg
 from tests.support.templates import Templates
-from tests.support.terms import save_old_override
 
 MAX_COURSES = 3
 NOT_OPEN = "is closed|not open yet|nothing to submit"
@@ -954,18 +954,29 @@ class SchoolYear(RuleBasedStateMachine):
     @rule(student=STUDENTS, name=st.sampled_from(list(TERM_IDS)))
     @blocking
     async def issue_term_grade(self, student: str, name: str) -> None:
+        current = self._course_of(student).model.term_overrides.get((name, student))
+        await self._issue(student, name, current)
+
+    async def _issue(self, student: str, name: str, override: int | None) -> None:
+        """Issue a term grade, with `override` (in hundredths of a percent) typed over its total."""
         course = self._course_of(student)
         model = course.model
         if name not in model.terms or not any(map(model.term_of, model.items.values())):
             return
         if not self._tutor_group:
-            self._tutor_group = await add_tutor_group(self.room.admin, self.staff, self.room.students)
+            self._tutor_group = await add_tutor_group(self.room.admin, self.staff, list(self.ids.values()))
         (term,) = (term for term in await load_terms(self.staff) if term.name == name)
         sheet = await issuing.load_term_sheet(self.staff, course=course.id, term=term)
+        sheet.drafts.edit(self.ids[student], ReportText("" if override is None else f"{override // 100}%"))
         await issuing.issue_reports(
             self.staff, sheet, [line for line in sheet.lines if line.tutee.username == student]
         )
-        snapshot = (model.term_totals(student).get(name), model.year_so_far(student, name))
+        model.term_overrides.pop((name, student), None)
+        if override is not None:
+            model.term_overrides[name, student] = override
+        shows_year = override is None or model.term_weights is not None
+        year = model.year_so_far(student, name) if shows_year else None
+        snapshot = (model.calculated_term_total(student, name), year)
         self._issued.setdefault((course.id, term.id), {})[student] = snapshot
 
     @rule(student=STUDENTS, weights=st.sampled_from([(20, 30, 50), (0, 10, 10), None]))
@@ -980,21 +991,7 @@ class SchoolYear(RuleBasedStateMachine):
     @rule(student=STUDENTS, term=st.sampled_from(list(TERM_IDS)), percent=st.sampled_from([55, 0, None]))
     @blocking
     async def override_term(self, student: str, term: str, percent: int | None) -> None:
-        course = self._course_of(student)
-        if term not in course.model.terms:
-            return
-        book = await load_gradebook(self.staff, course=course.id, student=self.ids[student])
-        column = [column.id for column in book.columns].index(TERM_IDS[term])
-        if percent is None:
-            edit = editing.parse_edit(book, book.lines[0], column, "")
-            assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
-        else:
-            await save_old_override(self.staff, course.id, TERM_IDS[term], self.ids[student], 100 * percent)
-        async with self._previewed(course, changes.release_drafts(TERM_IDS[term], [self.ids[student]])):
-            await editing.release_manual_grades(self.staff, course=course.id, item=TERM_IDS[term])
-            course.model.term_overrides.pop((term, student), None)
-            if percent is not None:
-                course.model.term_overrides[term, student] = 100 * percent
+        await self._issue(student, term, None if percent is None else 100 * percent)
 
     # A student who has never signed in
 

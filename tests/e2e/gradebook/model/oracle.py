@@ -346,7 +346,7 @@ class Course:
     term_weights: dict[str, int] | None = None
     """Set if the year is a weighted mean of the terms."""
     term_overrides: dict[tuple[str, str], int] = field(default_factory=dict)
-    """Released percentages by (term, student)."""
+    """Percentages that were typed over a total and issued, by (term, student)."""
 
     def term_on(self, day: int) -> str | None:
         return next((name for name, (first, last) in self.terms.items() if first <= day <= last), None)
@@ -513,6 +513,9 @@ class Course:
         items = {title: item for title, item in self.items.items() if not is_later(item)}
         overrides = {key: value for key, value in self.term_overrides.items() if key[0] not in later}
         return replace(self, items=items, term_overrides=overrides).total(student)
+
+    def calculated_term_total(self, student: str, term: str) -> int | None:
+        return replace(self, term_overrides={}).term_totals(student).get(term)
 
     def term_totals(self, student: str, *, drafts: bool = False) -> dict[str, int]:
         totals = {}

@@ -152,7 +152,6 @@ def _report(subject: CardSubject) -> Report | None:
     figures = subject.figures
     if figures is None:
         return None
-    assert subject.marks is not None
     override = subject.marks.current.value if subject.override else None
     return Report(
         figures.term.percent, override, figures.year.percent, figures.missing, _attendance(figures.attendance)
@@ -167,9 +166,7 @@ def _card(card: ReportCard) -> Card:
         teachers={subject.title: subject.teacher for subject in text.subjects},
         reports={subject.title: _report(subject) for subject in text.subjects},
         earlier={
-            subject.title: tuple(mark.value for mark in subject.marks.terms[:-1])
-            for subject in text.subjects
-            if subject.marks
+            subject.title: tuple(mark.value for mark in subject.marks.terms[:-1]) for subject in text.subjects
         },
         attendance=_attendance(text.attendance),
     )
