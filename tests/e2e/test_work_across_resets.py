@@ -114,7 +114,7 @@ def test_saves_that_arrive_after_a_reset_count_only_once_they_are_confirmed(even
         assert len(await collect_attempts(staff, quiz, await load_attempt_histories(staff, quiz))) == 1
         (history,) = await load_attempt_histories(staff, quiz)
         assert [version.save.is_quarantined for version in history.versions] == [False, True]
-        await choose_version(quiz, history, history.versions[1])
+        await choose_version(staff, quiz, history, history.versions[1])
         (chosen,) = await load_attempt_histories(staff, quiz)
         assert chosen.versions[0].save.answers == history.versions[1].save.answers
 

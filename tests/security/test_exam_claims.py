@@ -100,7 +100,7 @@ def test_staff_cannot_collect_answers_that_the_student_did_not_sign(room: Classr
             await put_value(staff, forged)
         assert refusal.value.code == "bad_signature"
         save = dataclasses.replace(version.save, value=forged)
-        await choose_version(quiz, history, dataclasses.replace(version, save=save))
+        await choose_version(staff, quiz, history, dataclasses.replace(version, save=save))
         (history,) = await load_attempt_histories(staff, quiz)
         assert history.submitted is None
         assert "not saved by the student" in str(history.error)

@@ -238,7 +238,7 @@ def test_both_versions_are_kept_when_two_computers_continue_one_attempt(lab: Cla
         history = await history_of(lab, quiz)
         assert texts(history) == ["second computer", "first computer"]
         assert all(version.submission for version in history.versions)
-        await choose_version(quiz, history, history.versions[1])
+        await choose_version(lab.instructor, quiz, history, history.versions[1])
         assert texts(await history_of(lab, quiz)) == ["first computer", "second computer"]
 
     asyncio.run(run())

@@ -135,8 +135,11 @@ def test_machine_can_publish_only_the_scheduled_content(classroom: Classroom) ->
     for wrong, outcome in (
         (replace(publish, draft=None), Outcome.WRONG_AUTHOR),
         (replace(publish, content=replace(ESSAY, due=START)), Outcome.NOT_SCHEDULED),
-        (replace(publish, draft=DraftReference(draft, seed("another"))), Outcome.NOT_SCHEDULED),
-        (replace(publish, draft=DraftReference(save_draft(classroom), NONCE)), Outcome.NOT_SCHEDULED),
+        (replace(publish, draft=DraftReference(draft, seed("another"), bytes(32))), Outcome.NOT_SCHEDULED),
+        (
+            replace(publish, draft=DraftReference(save_draft(classroom), NONCE, bytes(32))),
+            Outcome.NOT_SCHEDULED,
+        ),
         (AnnouncementPublish(course, Announcement("Essay 2", "Write."), reference), Outcome.NOT_SCHEDULED),
         (AnnouncementPublish(None, Announcement("Essay 2", "Write."), reference), Outcome.UNKNOWN_PERSON),
     ):

@@ -299,7 +299,7 @@ class QuizAnswersPane(AnswersPane):
 
     async def _use_version(self) -> None:
         choice = self._choices[self._versions.currentIndex()]
-        item = await choose_version((await self.scoring.scorer.load()).quiz, *choice)
+        item = await choose_version(self.page.session, (await self.scoring.scorer.load()).quiz, *choice)
         if not item.state.is_settled:
             self.page.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
