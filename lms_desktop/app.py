@@ -446,10 +446,10 @@ class EmbeddedNode(QObject):
             self.started.emit()
 
     def _explain_stopped_service(self) -> str:
-        from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+        from lms_desktop.node.machine.preflight import require_usable_folder
 
         try:
-            require_volume_of(self._data)
+            require_usable_folder(self._data)
         except UserFacingError as error:
             return str(error)
         return _(

@@ -12,6 +12,7 @@ from typing import Any
 
 import platformdirs
 
+from lms_desktop.errors import earlier_version_hint, join_texts, translatable
 from lms_desktop.i18n import _
 
 APP_NAME = "lms-desktop"
@@ -21,6 +22,8 @@ DEFAULT_GATEWAY_PORT = 47380
 PROVISIONING_FILE = "provision.json"
 """Read from the data folder on first start and deleted after joining, except on guest machines."""
 MAX_PROVISIONING_BYTES = 16 * 1024
+_PROVISIONING_FORMAT = 2
+_UNPUBLISHED_FORMAT = 1
 MAX_SEEDS = 16
 TOKEN_BYTES = 32
 REGISTRY_KEY = r"Software\LMS Desktop"
@@ -73,7 +76,7 @@ class Provisioning:
         """Serialise to indented JSON, with keys and IDs in hex and the token in base32."""
         document = {
             "format": "lms-desktop-provisioning",
-            "version": 1,
+            "version": _PROVISIONING_FORMAT,
             "cluster_id": self.cluster_id.hex(),
             "seeds": [
                 {
@@ -106,14 +109,7 @@ class Provisioning:
             raise ConfigError(_("The provisioning file is too large. Ask your administrator for a new one."))
         try:
             document = _parse_json_object(data)
-            if document["format"] != "lms-desktop-provisioning":
-                raise ConfigError(
-                    _("This is not an LMS Desktop provisioning file. Ask your administrator for a new one.")
-                )
-            if document["version"] != 1:
-                raise ConfigError(
-                    _("The provisioning file requires a newer version. Update LMS Desktop on this computer.")
-                )
+            _check_format(document)
             if set(document) - {"discovery", "expires", "voter_pin"} != {
                 "format",
                 "version",
@@ -154,6 +150,20 @@ def _parse_json_object(data: bytes) -> dict[str, Any]:
             _("This is not an LMS Desktop provisioning file. Ask your administrator for a new one.")
         )
     return document
+
+
+def _check_format(document: dict[str, Any]) -> None:
+    if document["format"] != "lms-desktop-provisioning":
+        raise ConfigError(
+            _("This is not an LMS Desktop provisioning file. Ask your administrator for a new one.")
+        )
+    if document["version"] == _UNPUBLISHED_FORMAT:
+        problem = translatable("The provisioning file is from an earlier version of LMS Desktop.")
+        raise ConfigError(join_texts(problem, earlier_version_hint()))
+    if document["version"] != _PROVISIONING_FORMAT:
+        raise ConfigError(
+            _("The provisioning file requires a newer version. Update LMS Desktop on this computer.")
+        )
 
 
 def _parse_seed(item: dict[str, object]) -> Seed:

@@ -63,7 +63,7 @@ from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.known_drives import require_known_drive
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
@@ -101,7 +101,7 @@ def main(arguments: Sequence[str]) -> int:
         return run_and_report(lambda: _report_backup(options), options)
     progress = _json_progress if options.lines else _terminal_progress
     try:
-        require_volume_of(options.data)
+        require_usable_folder(options.data)
         if not options.lines:  # a subprocess of the node already runs as the node's user
             _switch_to_node_user(options)
         result = options.run(options, progress)
@@ -240,7 +240,7 @@ def _backup(options: argparse.Namespace, progress: ProgressCallback) -> Complete
 
 
 def _report_backup(options: argparse.Namespace) -> CommandReport:
-    require_volume_of(options.data)
+    require_usable_folder(options.data)
     _switch_to_node_user(options)
     if options.dry_run:
         return _preview_backup(options)

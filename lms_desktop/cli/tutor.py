@@ -23,7 +23,7 @@ from lms_desktop.errors import Text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.locales import NO_LOCALE, Locale, get_locale
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, read_questions
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.system import filesystem
@@ -53,7 +53,7 @@ def main(arguments: Sequence[str], *, data: Path) -> int:
     """
     options = _build_parser(data).parse_args(arguments)
     try:
-        require_volume_of(options.data)
+        require_usable_folder(options.data)
         _run_subcommand(options, options.data / "tutor")
     except (NodeError, ModelError, EncoderError, TrialError, CsvFormatError) as error:
         print(f"lms-desktop tutor: {error}", file=sys.stderr)

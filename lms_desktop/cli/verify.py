@@ -28,7 +28,7 @@ from lms_desktop.client.report_cards.checking import CardVerdict, check_file
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.ledger.client_sessions import CommandKey, FinalOutcome, recorded_outcome
-from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetCommandResult, GetEntry, GetStatus
@@ -462,7 +462,7 @@ async def _check_report_signer(
 def _read_ledger(data: Path, read: LedgerReader[T]) -> T:
     """Query the node, falling back to its database."""
     try:
-        require_volume_of(data)
+        require_usable_folder(data)
     except NodeError as error:
         raise UnverifiableError(str(error)) from error
     if (data / "link.json").exists():

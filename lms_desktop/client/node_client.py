@@ -32,6 +32,7 @@ from lms_desktop.client.link import (
     versions_overlap,
 )
 from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
+from lms_desktop.errors import earlier_version_hint
 from lms_desktop.i18n import _
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import (
@@ -347,6 +348,8 @@ def version_mismatch_notice(node: NodeInfo | None) -> str:
 
 
 def _incompatible_error(node_versions: tuple[int, int]) -> IncompatibleNodeError:
+    if node_versions[1] <= local.LAST_UNPUBLISHED_PROTOCOL:
+        return IncompatibleNodeError(_("The background service is out of date."), hint=earlier_version_hint())
     if node_versions[0] > PROTOCOLS[1]:
         return IncompatibleNodeError(
             _("This app is out of date and cannot connect to the background service."),

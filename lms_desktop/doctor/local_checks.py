@@ -21,7 +21,7 @@ from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES
 from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.data_dir import reject_network_path, reject_roaming_path
-from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.migrations import connect_read_only
 from lms_desktop.node.upgrade import check_versions
@@ -50,9 +50,11 @@ T = TypeVar("T")
 def check_data_folder(data_dir: Path) -> list[Finding]:
     """Check the folder's location, free space, quarantined files, machine key, permissions and log."""
     try:
-        require_volume_of(data_dir)
+        require_usable_folder(data_dir)
     except NodeError as error:
-        return [Finding("folder", Health.FAULT, f"{error.message} ({error.location}).", error.hint)]
+        return [
+            Finding("folder", Health.FAULT, f"{error.message} ({redact_home(error.location)}).", error.hint)
+        ]
     if not data_dir.is_dir():
         return [
             Finding(

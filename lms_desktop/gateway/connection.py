@@ -12,7 +12,7 @@ from lms_desktop.gateway.errors import RefusedError, error_reply
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, BoundedDict
 from lms_desktop.gateway.requests import StudentRequests
 from lms_desktop.gateway.security_log import SecurityEvent
-from lms_desktop.protocol.gateway import PIECE_BYTES, PIECES_VERSION, Refusal, ReplyPiece, split_chunk
+from lms_desktop.protocol.gateway import PIECE_BYTES, Refusal, ReplyPiece, split_chunk
 from lms_desktop.protocol.local import Event, Subscribe
 from lms_desktop.protocol.rpc import Call, encode_reply
 from lms_desktop.wire import InvalidDataError, WireError, decode
@@ -46,7 +46,6 @@ class DeviceConnection:
         self,
         socket: web.WebSocketResponse,
         public: bytes,
-        protocol: int,
         requests: StudentRequests,
         admission: Admission,
         max_calls: int,
@@ -54,7 +53,6 @@ class DeviceConnection:
     ) -> None:
         self.public = public
         self._socket = socket
-        self._protocol = protocol
         self._requests = requests
         self._admission = admission
         self._report = report
@@ -132,7 +130,7 @@ class DeviceConnection:
             return error_reply(call.number, error)
 
     async def _send_reply(self, number: int, reply: bytes) -> None:
-        if self._protocol < PIECES_VERSION or len(reply) <= MAX_WHOLE_REPLY_BYTES:
+        if len(reply) <= MAX_WHOLE_REPLY_BYTES:
             await self._send(reply)
             return
         with self._requests.buffering(len(reply)):

@@ -122,8 +122,8 @@ class Hub:
 
     async def _handshake(
         self, socket: web.WebSocketResponse, address: str
-    ) -> tuple[bytes, int, StudentRequests] | None:
-        """Answer the first call, and return a device's key, protocol version and student if it signs in."""
+    ) -> tuple[bytes, StudentRequests] | None:
+        """Answer the first call, and return a device's key and student if it signs in."""
         challenge = Challenge(
             *PROTOCOLS, self.admission.cluster_id, random_bytes(32), self.admission.now_ms()
         )
@@ -151,7 +151,7 @@ class Hub:
         self._signed_in.add(public)
         self._has_sign_ins.set()
         await socket.send_bytes(encode_reply(call.number, encode(grants[0])))
-        return public, request.protocol, requests
+        return public, requests
 
     async def _pair(self, request: ClaimPairing, address: str) -> object:
         failures = self._failed_pairings[address]
@@ -182,7 +182,6 @@ class Hub:
         socket: web.WebSocketResponse,
         address: str,
         public: bytes,
-        protocol: int,
         requests: StudentRequests,
     ) -> None:
         """Serve a signed-in device until its connection ends.
@@ -194,7 +193,7 @@ class Hub:
             return
         report = partial(self.security_log.record, address)
         connection = DeviceConnection(
-            socket, public, protocol, requests, self.admission, self._limits.calls_per_connection, report
+            socket, public, requests, self.admission, self._limits.calls_per_connection, report
         )
         connections.append(connection)
         for oldest in connections[: -self._limits.connections_per_student]:

@@ -195,7 +195,6 @@ class StudentRequests:
         register(local.PutChunk, self._put_chunk)
         register(local.PutManifest, self._put_manifest)
         register(local.FetchManifest, self._fetch_manifest)
-        register(local.FetchChunk, self._fetch_chunk)
         register(local.GetTutorState, self._tutor_state)
         register(local.AskTutor, self._ask_tutor)
         register(local.ReadAnswer, self._read_answer)

@@ -3,7 +3,7 @@
 import sqlite3
 from pathlib import Path
 
-from lms_desktop.errors import Text, UserFacingError, translatable
+from lms_desktop.errors import Text, UserFacingError, earlier_version_hint, join_texts, translatable
 
 
 class NodeError(UserFacingError):
@@ -108,3 +108,12 @@ def corruption_error(message: str) -> sqlite3.DatabaseError:
     error = sqlite3.DatabaseError(message)
     error.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
     return error
+
+
+def unpublished_data_error(path: Path) -> DataVersionError:
+    """Build the error for a data folder or database of a version before 0.4.0."""
+    return DataVersionError(
+        translatable("This data is from an earlier version of LMS Desktop"),
+        location=str(path),
+        hint=join_texts(earlier_version_hint(), translatable("To start again, move the folder elsewhere.")),
+    )

@@ -11,8 +11,8 @@ Each binary message is one record:
 Requests are idempotent, so a device that reconnects resends them unchanged. It may open a second connection
 for files, so that they do not delay other calls.
 
-A browser sees nothing of a message until all of it has arrived, and a chunk takes 33 s at 256 kbit/s. So from
-version 2, chunks travel in pieces. Each reply shows progress, and a broken connection loses few pieces. Any
+A browser sees nothing of a message until all of it has arrived, and a chunk takes 33 s at 256 kbit/s. Chunks
+therefore travel in pieces. Each reply shows progress, and a broken connection loses few pieces. Any
 other long reply is sent as `ReplyPiece` events.
 """
 
@@ -26,11 +26,11 @@ from lms_desktop.protocol.rpc import Request
 from lms_desktop.trust.manifest import MAX_CHUNK_BYTES
 from lms_desktop.wire import Count, Hash, Number, Record
 
-PROTOCOLS: Final = (1, 2)
+PROTOCOLS: Final = (3, 3)
 """The lowest and highest supported versions of this protocol."""
+LAST_UNPUBLISHED_PROTOCOL: Final = 2
 API_PATH: Final = "/api"
 MAX_PERMITS: Final = 1_000
-PIECES_VERSION: Final = 2
 PIECE_BYTES: Final = 64 << 10
 
 PieceIndex = Annotated[int, Meta(ge=0, le=MAX_CHUNK_BYTES // PIECE_BYTES)]

@@ -36,9 +36,10 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireE
 
 R = TypeVar("R")
 
-PROTOCOLS: Final = (1, 1)
+PROTOCOLS: Final = (2, 2)
 """The lowest and highest supported versions of this protocol."""
-VERSION: Final = b"\x01"
+LAST_UNPUBLISHED_PROTOCOL: Final = 1
+VERSION: Final = b"\x02"
 MAX_REPLIES_PER_FRAME: Final = 256
 MAX_REPLY_BYTES: Final = MAX_MESSAGE_BYTES - 4
 """The total size of the replies in a frame, leaving space for the version byte and array header."""

@@ -38,10 +38,8 @@ from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.trust.voter_chain import RawSignature, VoterChain
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
 
-PROTOCOLS: Final = (1, 2)
-"""The lowest and highest supported versions of the peer protocol."""
-PARTS_PROTOCOL: Final = 2
-"""The first version in which long messages are sent in parts."""
+PROTOCOLS: Final = (3, 3)
+"""The lowest and highest supported versions of the peer protocol. Versions 1 and 2 were never published."""
 MAX_PART_BYTES: Final = 64 << 10
 """The largest part of a long message.
 
@@ -101,8 +99,8 @@ class Header(Record):
     nonce: Incarnation
     confirmed: Count = 0
     epoch_id: Incarnation = GENESIS_EPOCH_ID
-    lowest: Protocol = 1
-    highest: Protocol = 1
+    lowest: Protocol = 3
+    highest: Protocol = 3
 
     def __post_init__(self) -> None:
         if self.lowest > self.highest:

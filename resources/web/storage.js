@@ -5,7 +5,8 @@ let connection = null;
 
 function connect() {
   return new Promise((resolve, reject) => {
-    const request = indexedDB.open("lms-desktop", 1);
+    // "lms-desktop" belongs to the versions before 0.4.0, whose unsent work must stay untouched.
+    const request = indexedDB.open("lms-desktop-2", 1);
     request.onupgradeneeded = () => request.result.createObjectStore(STORE);
     request.onerror = () => reject(request.error);
     request.onsuccess = () => {

@@ -246,7 +246,7 @@ def test_socket_options_avoid_libzmq_aborts() -> None:
 
 
 def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -> None:
-    address = {"port": 1, "public": "a" * 40, "pid": 1, "protocol": [2, 3]}
+    address = {"port": 1, "public": "a" * 40, "pid": 1, "protocol": [3, 4]}
     (tmp_path / "link.json").write_text(json.dumps(address))
 
     async def run() -> None:

@@ -3,17 +3,19 @@
 import asyncio
 from dataclasses import dataclass, replace
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
 from lms_desktop.client.courses import announcements
-from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.client.errors import IncompatibleNodeError, NodeUnreachableError
 from lms_desktop.client.home_access import gateway_client
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.gateway import hub
 from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol.local import GetStatus
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
@@ -21,6 +23,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom, submit_file
 from tests.gateway.support import Home, NativeSocket, open_home, write_work
+from tests.support.async_tests import async_test
 
 
 @dataclass
@@ -95,16 +98,17 @@ def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
     asyncio.run(scenario())
 
 
-def test_a_page_of_the_first_protocol_version_sends_whole_chunks(
-    classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("old_side", "message"), [(gateway_client, "page is out of date"), (hub, "commit 08595511")]
+)
+@async_test
+async def test_page_and_gateway_refuse_an_unpublished_version(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch, old_side: ModuleType, message: str
 ) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0])
-            await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 1_200_000))
-
-    monkeypatch.setattr(gateway_client, "PROTOCOLS", (1, 1))
-    asyncio.run(scenario())
+    monkeypatch.setattr(old_side, "PROTOCOLS", (1, 2))
+    async with open_home(classroom) as home:
+        with pytest.raises(IncompatibleNodeError, match=message):
+            await home.pair(classroom.students[0])
 
 
 @dataclass

@@ -56,7 +56,9 @@ async def sign_in(
     challenge = decode(Challenge, await socket.receive())
     proof = replace(DeviceProof(device.public, challenge.nonce, home.url), **changes)
     await answer_challenge(
-        socket, SignIn(1, proof.sign(challenge.cluster_id, (signer or device).signing).raw), WAIT_S
+        socket,
+        SignIn(challenge.highest, proof.sign(challenge.cluster_id, (signer or device).signing).raw),
+        WAIT_S,
     )
     return socket
 

@@ -15,6 +15,7 @@ import zmq
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol.local import (
+    PROTOCOLS,
     VERSION,
     AdminRequest,
     CreateSchool,
@@ -214,7 +215,7 @@ class NodeProcess:
     @property
     def number(self) -> int | None:
         """The machine ID, or None before joining."""
-        return self.call(Hello("test", 1, 1)).machine
+        return self.call(Hello("test", *PROTOCOLS)).machine
 
     @property
     def state(self) -> tuple[int, bytes, bytes]:
@@ -267,7 +268,7 @@ class ProcessCluster:
 
     def unsigned(self, machine: NodeProcess, request: AdminRequest) -> RunAdminRequest:
         """Sign a request as the administrator, for a running node's current boot."""
-        info = machine.call(Hello("test", 1, 1))
+        info = machine.call(Hello("test", *PROTOCOLS))
         assert info.machine is not None
         order = SignedRequest(1, info.machine, info.nonce, encode(request))
         return RunAdminRequest(order.sign(self.cluster_id, self.keys.signing).raw)

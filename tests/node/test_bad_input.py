@@ -16,7 +16,7 @@ from lms_desktop.node.machine import identity
 from lms_desktop.node.storage import log_storage
 from lms_desktop.node.transport import peer_transport
 from lms_desktop.protocol import peers
-from lms_desktop.protocol.local import GetStatus, ListDropCounts, Submit
+from lms_desktop.protocol.local import VERSION, GetStatus, ListDropCounts, Submit
 from lms_desktop.protocol.peers import GetKnownBoot, Header
 from lms_desktop.protocol.rpc import Request, encode_call
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
@@ -281,22 +281,22 @@ def test_local_api_tolerates_malformed_input(cluster: ProcessCluster) -> None:
         for frame in (
             b"",
             b"\x07" + encode_call(1, GetStatus()),
-            b"\x01",
+            VERSION,
             b"\x01\xc1",
             b"\x01\xdd\xff\xff\xff\xff",
-            b"\x01" + b"\x91" * 5_000,
-            b"\x01" + encode_call(0, GetStatus()),
-            b"\x01" + encode([1, 2, 3]),
-            b"\x01" + encode([1, ["nonsense"]]),
-            b"\x01" + encode_call(1, Submit(b"\xc1", None, "")),
-            b"\x01" + encode([1, ["RunQuery", "list_people", [1], -1]]),
+            VERSION + b"\x91" * 5_000,
+            VERSION + encode_call(0, GetStatus()),
+            VERSION + encode([1, 2, 3]),
+            VERSION + encode([1, ["nonsense"]]),
+            VERSION + encode_call(1, Submit(b"\xc1", None, "")),
+            VERSION + encode([1, ["RunQuery", "list_people", [1], -1]]),
         ):
             app.send(frame)
         app.send_multipart([b"\x01\xc1"] * 50)
         until(lambda: dropped(target, of_peers=False).get("malformed", 0) >= 54)
         assert dropped(target, of_peers=False)["unknown version"] >= 2
         for _ in range(5_000):
-            app.send(b"\x01" + encode_call(1, GetStatus()))  # The replies are never read.
+            app.send(VERSION + encode_call(1, GetStatus()))  # The replies are never read.
         cluster.add_person(target, "afterapp")
     finally:
         app.close(linger=0)

@@ -209,11 +209,8 @@ def test_cancelled_update_changes_nothing(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "script", "message"),
     [
-        *((name, "PRAGMA user_version=99", f"version {PREVIOUS} or later") for name in FILES),
-        *(
-            (name, "PRAGMA user_version=0; DROP TABLE written_by", "before LMS Desktop 0.1.0")
-            for name in FILES
-        ),
+        *((name, "PRAGMA user_version=999", f"version {PREVIOUS} or later") for name in FILES),
+        *((name, "PRAGMA user_version=1", "commit 08595511") for name in FILES),
         ("ledger.db", "UPDATE school_settings SET rules_version = 99", f"version {PREVIOUS} or later"),
         ("ledger.db", "UPDATE raft_log SET payload = x'00' WHERE idx = 9", "damaged"),
         ("ledger.db", "DELETE FROM raft_log WHERE idx = 9", "damaged"),
@@ -227,7 +224,7 @@ def test_unusable_data_is_refused_untouched(folder: Path, name: str, script: str
     assert contents(folder) == before
 
 
-@pytest.mark.parametrize("script", ["PRAGMA user_version=99", "UPDATE ledger_state SET digest = head"])
+@pytest.mark.parametrize("script", ["PRAGMA user_version=999", "UPDATE ledger_state SET digest = head"])
 def test_service_app_doctor_and_admin_commands_name_the_version(
     folder: Path,
     tmp_path: Path,

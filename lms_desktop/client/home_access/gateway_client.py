@@ -33,11 +33,12 @@ from lms_desktop.client.link import (
     versions_overlap,
 )
 from lms_desktop.client.timeouts import REMOTE, ClientTimeouts
+from lms_desktop.errors import earlier_version_hint
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import (
+    LAST_UNPUBLISHED_PROTOCOL,
     MAX_PERMITS,
     PIECE_BYTES,
-    PIECES_VERSION,
     PROTOCOLS,
     Challenge,
     FetchPiece,
@@ -107,6 +108,10 @@ async def open_connection(
         try:
             async with asyncio.timeout(timeout_s):
                 challenge = decode(Challenge, await socket.receive())
+            if challenge.highest <= LAST_UNPUBLISHED_PROTOCOL:
+                raise IncompatibleNodeError(
+                    _("The school runs an earlier version of LMS Desktop."), hint=earlier_version_hint()
+                )
             if not versions_overlap(PROTOCOLS, (challenge.lowest, challenge.highest)):
                 raise IncompatibleNodeError(
                     _("This page is out of date."), hint=_("Reload it. If that fails, contact IT support.")
@@ -209,7 +214,6 @@ class GatewayClient(Link):
         self._files = _Channel()
         self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
         self._transferred: dict[bytes, int] = {}
-        self._version = PROTOCOLS[0]
         self._call_ids = count(_FIRST_CALL_ID)
         self._attempted = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
@@ -268,8 +272,6 @@ class GatewayClient(Link):
         digest = request.digest
         async with self._chunk_lock:
             self._transferred = {digest: 0}
-            if self._version < PIECES_VERSION:
-                return cast(bytes | None, await self._call_for_file(request))
             if isinstance(request, PutChunk):
                 try:
                     await self._put_in_pieces(request)
@@ -379,8 +381,8 @@ class GatewayClient(Link):
             self.ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
             proof = DeviceProof(self._device.public, challenge.nonce, self._origin)
             signed = proof.sign(challenge.cluster_id, self._device.signing)
-            self._version = min(PROTOCOLS[1], challenge.highest)
-            request = SignIn(self._version, signed.raw)
+            version = min(PROTOCOLS[1], challenge.highest)
+            request = SignIn(version, signed.raw)
             self._grant = decode(GrantRow, await answer_challenge(socket, request, self.timeouts.handshake_s))
             if channel is self._control:
                 await socket.send(encode_call(_SUBSCRIBE_ID, Subscribe()))

@@ -2,7 +2,7 @@
 
 File names are hex digits of hashes, so no name from a user or peer ever becomes a path. Writes are atomic
 (temporary file, fsync, rename, directory fsync). The 256 folders are created together, so that a chunk costs
-only those two fsyncs. Releases up to 0.2.0 used a second level of folders, and their files stay there.
+only those two fsyncs.
 
 The index is used only to account for space, never to decide that a chunk is present. It is therefore not
 fsynced, and losing it or failing to write it costs only a scan of the folders.
@@ -31,15 +31,9 @@ _log = logging.getLogger(__name__)
 
 
 def chunk_path(folder: Path, digest: bytes) -> Path:
-    """Return the path that a large chunk has, or would get, in the store at `folder`. Raises `OSError`."""
-    path, old_path = _possible_paths(folder, digest)
-    return old_path if old_path.exists() else path
-
-
-def _possible_paths(folder: Path, digest: bytes) -> tuple[Path, Path]:
+    """Return the path that a large chunk has, or would get, in the store at `folder`."""
     digits = digest.hex()
-    parent = folder.joinpath("chunks", digits[:2])
-    return parent / digits, parent.joinpath(digits[2:4], digits)
+    return folder.joinpath("chunks", digits[:2], digits)
 
 
 class ChunkFiles:
@@ -121,8 +115,7 @@ class ChunkFiles:
             raise
         with suppress(OSError):
             os.utime(path, (now, now))
-            for location in _possible_paths(self._folder, digest):
-                filesystem.remove(location.with_suffix(_QUARANTINE_SUFFIX), missing_ok=True)
+            filesystem.remove(path.with_suffix(_QUARANTINE_SUFFIX), missing_ok=True)
 
     def _create_chunk_folders(self) -> None:
         with self._folders_lock:
@@ -168,8 +161,8 @@ class ChunkFiles:
         return files
 
     def _copies(self, digest: bytes) -> list[Path]:
-        paths = _possible_paths(self._folder, digest)
-        return [*paths, *(path.with_suffix(_QUARANTINE_SUFFIX) for path in paths)]
+        path = chunk_path(self._folder, digest)
+        return [path, path.with_suffix(_QUARANTINE_SUFFIX)]
 
     def _walk(self) -> Iterator[StoredObject]:
         errors: list[OSError] = []

@@ -24,6 +24,10 @@ from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes, tagged_hash
 
 KEY_FILE = "machine.key"
+FORMAT_MARKER = "format-2"
+"""An empty file that shows the key file's format to the accounts that cannot read it."""
+_FORMAT = 2
+_UNPUBLISHED_FORMAT = 1
 _MAC_HASH_DOMAIN = b"LMS/v1/hardware-trait\0"
 _HARDWARE_ID_DOMAIN = b"LMS/v1/hardware\0"
 _log = logging.getLogger(__name__)
@@ -80,6 +84,7 @@ def start_boot(folder: Path, mac_hashes: tuple[bytes, ...] | None = None) -> Mac
         KeyFileError: The key file is corrupt. A machine must not change identity silently.
     """
     local_hashes = hardware_mac_hashes() if mac_hashes is None else mac_hashes
+    (folder / FORMAT_MARKER).touch()
     path = folder / KEY_FILE
     if path.exists():
         stored = _read(path)
@@ -116,6 +121,17 @@ def start_boot(folder: Path, mac_hashes: tuple[bytes, ...] | None = None) -> Mac
             local_hashes,
         ),
     )
+
+
+def has_unpublished_key(folder: Path) -> bool:
+    """Return whether a version before 0.4.0 wrote the key file. Any account can call this."""
+    path = folder / KEY_FILE
+    try:
+        return bool(json.loads(path.read_bytes())["version"] == _UNPUBLISHED_FORMAT)
+    except PermissionError:
+        return os.access(path, os.F_OK) and not os.access(folder / FORMAT_MARKER, os.F_OK)
+    except (OSError, ValueError, KeyError, TypeError):
+        return False  # `start_boot` creates a missing file, and reports a damaged one.
 
 
 def read_last_boot(folder: Path) -> int:
@@ -209,7 +225,7 @@ def _read(path: Path) -> MachineIdentity:
         path.chmod(0o600)
     try:
         document = json.loads(filesystem.read(path))
-        if document["version"] != 1:
+        if document["version"] != _FORMAT:
             raise ValueError(f"version {document['version']}")
         return MachineIdentity(
             signing=SigningKey(_decode_hex(document["ed25519"], 32)),
@@ -239,7 +255,7 @@ def _decode_hex(text: str, size: int) -> bytes:
 
 def _write(path: Path, identity: MachineIdentity) -> MachineIdentity:
     document = {
-        "version": 1,
+        "version": _FORMAT,
         "ed25519": identity.signing.seed.hex(),
         "curve": identity.curve.seed.hex(),
         "incarnation": identity.incarnation.hex(),

@@ -77,9 +77,7 @@ segment's configurations in `raft_history`. `raft_erasures` has the tombstones t
 
 See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
-_VERSION_2: Final = ""
-"""Keeps older releases away from chunk files that they would not find (`blobs.chunk_files`)."""
-MIGRATIONS: Final = (_VERSION_1, _VERSION_2)
+MIGRATIONS: Final = (_VERSION_1,)
 _COLUMNS: Final = (
     "idx, term, type, timestamp, payload, head, hash FROM raft_log",
     "number, term, timestamp, checkpoints, hash FROM raft_segments",

@@ -1,19 +1,24 @@
 """Schema versions and migrations for the databases that cannot be derived from the log.
 
-A store's schema is a sequence of SQL scripts, of which the first creates it. `PRAGMA user_version` counts the
-scripts that have run. The table `written_by` names a release that can open the file, for the error messages
-of those that cannot. Every release must keep both.
+A store's schema is a sequence of SQL scripts, of which the first creates it. `PRAGMA user_version` is 100
+plus the number of scripts that have run. The table `written_by` names a release that can open the file, for
+the error messages of those that cannot. Every release must keep both.
 """
 
 import sqlite3
 from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
+from typing import Final
 
 from lms_desktop import __version__
 from lms_desktop.errors import Text, translatable
-from lms_desktop.node.errors import DataVersionError, corruption_error
+from lms_desktop.node.errors import DataVersionError, corruption_error, unpublished_data_error
 from lms_desktop.system import filesystem
+
+_BASE_VERSION: Final = 100
+_UNPUBLISHED_VERSIONS: Final = (1, 2)
+"""The `user_version` values of the versions before 0.4.0, which refuse ours in turn as too new."""
 
 
 def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> None:
@@ -29,8 +34,9 @@ def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> No
     scripts = list(migrations[version:])
     if not version:
         scripts.append("CREATE TABLE written_by (program TEXT) STRICT; INSERT INTO written_by VALUES (NULL)")
+    scripts.append(f"PRAGMA user_version={_BASE_VERSION + len(migrations)}")
     try:
-        db.executescript("\n;".join(("BEGIN IMMEDIATE", *scripts, f"PRAGMA user_version={len(migrations)}")))
+        db.executescript("\n;".join(("BEGIN IMMEDIATE", *scripts)))
     except sqlite3.DatabaseError as error:
         if not version or error.sqlite_errorcode & 0xFF not in (
             sqlite3.SQLITE_ERROR,
@@ -45,31 +51,21 @@ def check_version(db: sqlite3.Connection, path: Path, migrations: Sequence[str])
     """Return the schema version, which is 0 for an empty database. Writes nothing.
 
     Raises:
-        DataVersionError: A newer release wrote the database, or a build from before the first release.
+        DataVersionError: A newer release wrote the database, or a version before 0.4.0.
     """
-    version: int = db.execute("PRAGMA user_version").fetchone()[0]
+    stored: int = db.execute("PRAGMA user_version").fetchone()[0]
+    if stored in _UNPUBLISHED_VERSIONS:
+        raise unpublished_data_error(path)
+    version = stored - _BASE_VERSION
     if version > len(migrations):
         raise too_new_error(db, path)
-    if version <= 0:
-        names = {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
-        if "written_by" in names:
-            raise corruption_error("the schema version is corrupt")
-        if names:
-            raise DataVersionError(
-                translatable(
-                    "This data is from a test version before LMS Desktop 0.1.0 and cannot be updated"
-                ),
-                location=str(path),
-                hint=translatable(
-                    "Nothing was changed. Open it with that test version, or move the data folder elsewhere "
-                    "to set up this computer again."
-                ),
-            )
+    if version <= 0 and db.execute("SELECT 1 FROM sqlite_master").fetchall():
+        raise corruption_error("the schema version is corrupt")
     return max(version, 0)
 
 
 def read_program(db: sqlite3.Connection) -> str:
-    """Return the release that `record_program` last recorded, such as "0.1.0"."""
+    """Return the release that `record_program` last recorded, such as "0.4.0"."""
     return str(db.execute("SELECT max(program) FROM written_by").fetchone()[0])
 
 

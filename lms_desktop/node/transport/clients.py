@@ -25,7 +25,6 @@ from lms_desktop.node.transport.sockets import ConnectionLimits, Context, connec
 from lms_desktop.protocol.consensus import AppendEntries, InstallSegments, TimeoutNow
 from lms_desktop.protocol.latest_values import FetchValues, GetValues, ListValueChanges
 from lms_desktop.protocol.peers import (
-    PARTS_PROTOCOL,
     ForwardedCommands,
     GetChunk,
     GetDocumentStatuses,
@@ -75,8 +74,6 @@ CONSENSUS_PART_BYTES: Final = 4 << 10
 
 Parts stand in for heartbeats, so several must arrive within an election timeout on a slow link.
 """
-MIN_LINK_BYTES_PER_S: Final = 32_000
-"""The slowest supported link: 256 kbit/s."""
 BAD_RESPONSE: Final = "bad_answer"
 """The error code for a response that does not match its request's response type."""
 LONG_RESPONSE_BYTES: Final[Mapping[type, int]] = {
@@ -193,7 +190,7 @@ class MessageClient:
     def send(self, header: bytes, message: Message, body: bytes) -> bool:
         """Send `message`, encoded as `body`. Return False if disconnected or too much is queued."""
         must_wait = self.channel.is_sending and isinstance(message, _ORDERED_MESSAGES)
-        if header[0] < PARTS_PROTOCOL or (len(body) <= MAX_WHOLE_BYTES and not must_wait):
+        if len(body) <= MAX_WHOLE_BYTES and not must_wait:
             return self.dealer.write((header, body))
         if not self.dealer.is_writable:
             self.channel.reset()
@@ -221,7 +218,6 @@ class _PeerCall:
         deadline: The loop time at which the request times out. `timer` is moved to a later deadline only when
             it fires, which is much cheaper than rescheduling it at every change.
         size: The expected bytes of the request and response, counting only long ones.
-        whole_size: How many of the bytes in `size` are sent without splitting, and so show no progress.
         allowance: How many more bytes on the connection count as its progress. A peer could otherwise keep it
             waiting for ever by sending other parts.
         progress: Set once parts have crossed the connection since the request was sent.
@@ -232,7 +228,6 @@ class _PeerCall:
     deadline: float
     on_progress: Callable[[int], None] | None
     size: int
-    whole_size: int
     on_sent: Callable[[int], None] | None
     is_sent: bool = False
     allowance: int = 0
@@ -276,17 +271,15 @@ class RpcClient:
         timeout_s: float,
         on_progress: Callable[[int], None] | None = None,
         *,
-        responds_whole: bool = False,
         on_sent: Callable[[int], None] | None = None,
     ) -> ResponseT:
         """Send a request and wait for its response, for as long as the connection makes progress.
 
         Args:
-            header: This node's encoded header frame. Its version decides whether a long request is split.
+            header: This node's encoded header frame.
             request: The request, whose type determines the response type.
             timeout_s: How long to wait for the connection, and then for the peer to start responding.
             on_progress: Called with the number of bytes of the response that have arrived so far.
-            responds_whole: The peer is known not to send parts.
             on_sent: Called with the number of bytes of a long request that have been sent so far.
 
         Raises:
@@ -301,14 +294,13 @@ class RpcClient:
         body = encode_call(call_id, request)
         request_size = len(body) if len(body) > MAX_WHOLE_BYTES else 0
         response_size = LONG_RESPONSE_BYTES.get(type(request), 0)
-        is_split = request_size > 0 and header[0] >= PARTS_PROTOCOL
+        is_split = request_size > 0
         call = _PeerCall(
             self._loop.create_future(),
             timeout_s,
             self._loop.time() + timeout_s,
             on_progress,
             size=request_size + response_size,
-            whole_size=(0 if is_split else request_size) + (response_size if responds_whole else 0),
             on_sent=on_sent,
         )
         self._pending[call_id] = call
@@ -353,8 +345,7 @@ class RpcClient:
     def _on_sent(self, call: _PeerCall) -> None:
         """Set the deadline of a call that was just sent, allowing for calls that it may queue behind."""
         call.is_sent = True
-        whole_size = sum(other.whole_size for other in self._pending.values())
-        call.deadline = self._loop.time() + call.timeout_s + whole_size / MIN_LINK_BYTES_PER_S
+        call.deadline = self._loop.time() + call.timeout_s
         for other in self._pending.values():
             if other.progress is not None:
                 call.deadline = max(call.deadline, other.progress.at)

@@ -106,8 +106,8 @@ def _read(path: Path) -> ClusterInfo:
                 )
                 for peer in document["peers"]
             },
-            bytes.fromhex(document["epoch_id"]) if "epoch_id" in document else GENESIS_EPOCH_ID,
-            bool(document.get("discovery", True)),
+            bytes.fromhex(document["epoch_id"]),
+            bool(document["discovery"]),
         )
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise ClusterFileError(

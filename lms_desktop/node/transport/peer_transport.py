@@ -48,7 +48,6 @@ from lms_desktop.node.transport.sockets import (
 from lms_desktop.node.transport.usage import UsageTracker
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import (
-    PARTS_PROTOCOL,
     PROTOCOLS,
     Admit,
     GetKnownBoot,
@@ -213,10 +212,6 @@ class VersionNegotiator:
     def supports(self, version: int) -> bool:
         """Return whether this node supports a protocol version."""
         return self.local_range[0] <= version <= self.local_range[1]
-
-    def is_known(self, machine: int) -> bool:
-        """Return whether a peer has said which versions it supports."""
-        return machine in self._peer_ranges
 
     def record_peer_range(self, machine: int, peer_range: tuple[int, int]) -> None:
         """Record the versions that a peer supports, and log an error if it is incompatible."""
@@ -590,11 +585,8 @@ class PeerTransport:
                 machine, self.versions.incompatible[machine], self.versions.local_range
             )
             raise PeerError("no_common_protocol", message)
-        responds_whole = version < PARTS_PROTOCOL and self.versions.is_known(machine)
         header = self._header_frames[version]
-        return await client.request(
-            header, request, timeout_s, on_progress, responds_whole=responds_whole, on_sent=on_sent
-        )
+        return await client.request(header, request, timeout_s, on_progress, on_sent=on_sent)
 
     def _get_rpc_client(self, machine: int, for_bulk: bool) -> RpcClient:
         """Return one of the two connections to a peer's files port. Raises `PeerError`."""
@@ -809,9 +801,7 @@ class PeerTransport:
 
     async def _send_reply(self, route: bytes, key: bytes, sender: Sender, call_id: int, reply: bytes) -> None:
         header = self._header_frames[sender.version]
-        # A caller that has not heard from this node yet uses its lowest version, whatever it supports.
-        may_split = min(sender.header.highest, self.versions.local_range[1]) >= PARTS_PROTOCOL
-        if may_split and len(reply) > MAX_WHOLE_BYTES:
+        if len(reply) > MAX_WHOLE_BYTES:
             if not self._channels[FILES].get(key, route).send(header, reply, call_id):
                 self._reply_busy(route, sender, call_id)
         elif not await self._listeners[FILES].send((route, header, reply)):

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.blobs.chunk_files import ChunkFiles
-from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
 from lms_desktop.system import filesystem
@@ -32,21 +31,6 @@ def test_chunk_costs_two_fsyncs(files: ChunkFiles, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(os, "fsync", synced.append)
     files.write(DIGEST, DATA, 0)
     assert 0 < len(synced) <= 2
-
-
-def test_chunk_of_an_older_release_is_read_repaired_and_erased(files: ChunkFiles, tmp_path: Path) -> None:
-    name = DIGEST.hex()
-    old = tmp_path / "chunks" / name[:2] / name[2:4] / name
-    old.parent.mkdir()
-    old.write_bytes(DATA)
-    assert files.read(DIGEST) == BlobReader(tmp_path).chunk(DIGEST) == DATA
-    assert files.delete(DIGEST) == len(DATA)
-    assert not old.exists()
-
-    old.write_bytes(b"corrupt")
-    files.quarantine(DIGEST)
-    files.write(DIGEST, DATA, 0)
-    assert [path.read_bytes() for path in tmp_path.rglob(f"{name}*")] == [DATA]
 
 
 def test_chunk_whose_folder_cannot_be_synced_is_not_stored(

@@ -309,7 +309,7 @@ def test_corruption_found_at_runtime_is_quarantined_on_next_boot(tmp_path: Path)
 
 def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
     storage = LogStorage.open(tmp_path)
-    storage.db.execute("PRAGMA user_version = 99")
+    storage.db.execute("PRAGMA user_version = 999")
     storage.close()
     before = (tmp_path / LEDGER_FILE).read_bytes()
     with pytest.raises(DataVersionError, match="newer version"):

@@ -9,7 +9,7 @@ import zmq
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport.clients import MessageClient
 from lms_desktop.node.transport.parts import decode_part
-from lms_desktop.protocol.peers import PARTS_PROTOCOL, ForwardedCommands, PartAck
+from lms_desktop.protocol.peers import PROTOCOLS, ForwardedCommands, PartAck
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import encode
 from tests.support.polling import eventually
@@ -18,7 +18,7 @@ from tests.support.timeouts import WAIT_S
 
 def test_ack_that_arrives_just_before_a_message_is_queued_is_read() -> None:
     """Checking the socket consumes its edge, and with a full window no write follows to check it again."""
-    header = bytes([PARTS_PROTOCOL])
+    header = bytes([PROTOCOLS[0]])
     message = ForwardedCommands((bytes(60_000),))
     server_keys = CurveKeys.generate()
 

@@ -130,8 +130,8 @@ def test_malformed_frames_and_other_versions_keep_connection_open(tmp_path: Path
     async def scenario() -> None:
         async with serving(tmp_path) as (server, app):
             server.register(Echo, echo)
-            await app.socket.send(b"\x02" + encode_call(1, Echo("")))
-            assert await app.receive_event() == UnsupportedVersion(1, 1)
+            await app.socket.send(b"\x01" + encode_call(1, Echo("")))
+            assert await app.receive_event() == UnsupportedVersion(2, 2)
             for garbage in (
                 b"",
                 b"\xff\xff",
@@ -266,7 +266,7 @@ def test_link_file_is_readable_and_removed_on_close(tmp_path: Path) -> None:
                 "port": server.port,
                 "public": server._keys.public.hex(),
                 "pid": os.getpid(),
-                "protocol": [1, 1],
+                "protocol": [2, 2],
             }
             if sys.platform != "win32":
                 assert (tmp_path / "link.json").stat().st_mode & 0o777 == 0o644

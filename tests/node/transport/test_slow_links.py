@@ -14,7 +14,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.protocol.latest_values import ReplicateValues
-from lms_desktop.protocol.peers import PROTOCOLS, ForwardedCommands, GetChunk, GetFreeSpace, StoreBlob
+from lms_desktop.protocol.peers import ForwardedCommands, GetChunk, GetFreeSpace, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all, connected_endpoints
 from tests.node.raft_hosts import host_cluster, run, wait_for_leader
@@ -26,7 +26,6 @@ RATE = 100_000
 TIMEOUT_S = 1.5
 CHUNK = os.urandom(1 << 20)
 GET_CHUNK = GetChunk(bytes(32))
-OLD = (1, 1)
 
 
 class GetUndeclared(Request[bytes]):
@@ -35,13 +34,11 @@ class GetUndeclared(Request[bytes]):
 
 @asynccontextmanager
 async def slow_pair(
-    chunk: bytes,
-    timeouts: Timeouts = DEFAULT_TIMEOUTS,
-    protocols: tuple[tuple[int, int], tuple[int, int]] = (PROTOCOLS, PROTOCOLS),
+    chunk: bytes, timeouts: Timeouts = DEFAULT_TIMEOUTS
 ) -> AsyncIterator[tuple[Endpoint, SlowLink]]:
     """Yield machine 1 and its link to machine 2, which serves `chunk` and returns what is pushed to it."""
-    client = Endpoint(1, timeouts=timeouts, protocols=protocols[0])
-    server = Endpoint(2, timeouts=timeouts, protocols=protocols[1])
+    client = Endpoint(1, timeouts=timeouts)
+    server = Endpoint(2, timeouts=timeouts)
     server.transport.on_request(GetChunk, lambda *_: chunk)
     server.transport.on_request(GetUndeclared, lambda *_: chunk)
     server.transport.on_request(StoreBlob, lambda _, request: request.chunk[1][-100:])
@@ -50,7 +47,7 @@ async def slow_pair(
     connect_all([client, server])
     try:
         async with behind_slow_link(client, [server], RATE) as link:
-            await client.transport.request(2, GetFreeSpace(), WAIT_S)  # Negotiates the version.
+            await client.transport.request(2, GetFreeSpace(), WAIT_S)  # Connects.
             yield client, link
     finally:
         await client.close()
@@ -89,23 +86,6 @@ def test_pushed_chunk_outlasts_the_timeout() -> None:
             chunk = CHUNK[:250_000]
             push = StoreBlob(b"", b"", chunk=(0, chunk))
             assert await client.transport.request(2, push, TIMEOUT_S) == chunk[-100:]
-
-    run(main)
-
-
-@pytest.mark.parametrize("protocols", [(PROTOCOLS, OLD), (OLD, PROTOCOLS)], ids=["old server", "old client"])
-def test_whole_messages_get_time_for_their_size(protocols: tuple[tuple[int, int], tuple[int, int]]) -> None:
-    async def main() -> None:
-        chunk = CHUNK[:100_000]
-        async with slow_pair(chunk, protocols=protocols) as (client, _):
-            progress: list[int] = []
-            assert await client.transport.request(2, GET_CHUNK, WAIT_S, progress.append) == chunk
-            assert len(progress) == 1
-            push = StoreBlob(b"", b"", chunk=(0, chunk))
-            responses = await asyncio.gather(
-                client.transport.request(2, GET_CHUNK, 0.3), client.transport.request(2, push, 0.3)
-            )
-            assert list(responses) == [chunk, chunk[-100:]]
 
     run(main)
 

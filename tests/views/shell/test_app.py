@@ -1,5 +1,6 @@
 """The app process: single-instance locking, the embedded node and crash reports."""
 
+import json
 import os
 import socket
 import sqlite3
@@ -219,11 +220,11 @@ def test_progress_and_failure_of_the_services_update_are_shown(
     node.find_or_start()
     run.until(lambda: window.findChild(EmptyState, "window.updating"))
     assert window.findChild(EmptyState, "window.updating").message.text() == "40% done."
-    write_startup_status(tmp_path, "Install version 0.1.0 again.", failed=True)
+    write_startup_status(tmp_path, "Install version 0.4.0 again.", failed=True)
     run.until(lambda: reasons)
     node.stop()
     run(window.shutdown())
-    assert reasons == ["Install version 0.1.0 again."]
+    assert reasons == ["Install version 0.4.0 again."]
 
 
 def test_open_window_follows_an_update_of_the_service(run: Runner, tmp_path: Path, qtbot) -> None:
@@ -236,8 +237,8 @@ def test_open_window_follows_an_update_of_the_service(run: Runner, tmp_path: Pat
         node.stop()
         write_startup_status(node.data, "40% done.")
         run.until(lambda: window.version_notice.text() == "40% done.")
-        write_startup_status(node.data, "Install version 0.1.0 again.", failed=True)
-        run.until(lambda: window.version_notice.text() == "Install version 0.1.0 again.")
+        write_startup_status(node.data, "Install version 0.4.0 again.", failed=True)
+        run.until(lambda: window.version_notice.text() == "Install version 0.4.0 again.")
         run(node.restart())
         run.until(lambda: not window.version_notice.text())
         run(window.shutdown())
@@ -251,24 +252,30 @@ def test_long_error_does_not_widen_its_page(qtbot) -> None:
 
 def test_slow_failure_of_an_update_is_not_retried(run: Runner, link: NodeClient, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "ledger.db")) as db:
-        db.execute("CREATE TABLE raft_meta (format)")
+        db.execute("PRAGMA user_version=2")
     node = EmbeddedNode(tmp_path, link, min_uptime_s=0.0)
     reasons: list[str] = []
     node.failed.connect(reasons.append)
     node.find_or_start()
     run.until(lambda: reasons)
     node.stop()
-    assert "before LMS Desktop 0.1.0" in reasons[0]
+    assert "commit 08595511" in reasons[0]
 
 
-def test_user_folder_of_a_newer_release_is_refused_untouched(tmp_path: Path, monkeypatch) -> None:
+@pytest.mark.parametrize(
+    ("version", "advice"), [(99, "Install version 7.1.0 or later"), (1, "commit 08595511")]
+)
+def test_user_folder_of_another_release_is_refused_untouched(
+    tmp_path: Path, monkeypatch, version: int, advice: str
+) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path))
-    (tmp_path / "version.json").write_text('{"format": 99, "program": "7.1.0"}')
+    marker = json.dumps({"format": version, "program": "7.1.0"})
+    (tmp_path / "version.json").write_text(marker)
     script = "from lms_desktop import app; raise SystemExit(app.main(['--attach'], [15]))"
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
-    assert "Install version 7.1.0 or later" in result.stderr
+    assert advice in result.stderr
     assert "Traceback" not in result.stderr
-    assert [path.name for path in tmp_path.iterdir()] == ["version.json"]
+    assert [path.read_text() for path in tmp_path.iterdir()] == [marker]
 
 
 def test_crashed_embedded_node_is_restarted(
