@@ -9,7 +9,6 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.automatic_eraser import AutomaticEraser
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
-from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
@@ -88,8 +87,7 @@ class AppService:
             self._in_transit,
             self._graders.current if is_laptop else tuple,
         )
-        cluster = ClusterView(policy.storage_nodes, policy.has_referrals)
-        self._swarm = swarm = Swarm(store, host.transport, cluster)
+        self._swarm = swarm = Swarm(store, host.transport, policy.storage_nodes)
         self._receipts = ReceiptService(me, host, outbox)
         self._replicator = replicator = BlobReplicator(
             me, host, store, swarm, outbox, self._receipts, self._publish_item

@@ -64,10 +64,6 @@ class BlobPolicy:
         """Return whether this machine must store every blob."""
         return self._ledger.is_storage_node(self._host.machine)
 
-    def has_referrals(self) -> bool:
-        """Return whether the school's rules version lets a node redirect a chunk request to other peers."""
-        return True
-
     def is_settled(self) -> bool:
         """Return whether the cluster has a leader, and this machine is neither behind nor recovering."""
         host = self._host

@@ -526,12 +526,6 @@ class GetChunkBitmap(Request[Annotated[bytes, Meta(max_length=8_192)] | None]):
     manifest: Hash
 
 
-class GetChunk(Request[bytes | None]):
-    """Get a chunk by hash. May fail with `busy`."""
-
-    digest: Hash
-
-
 class ChunkReferral(Record, tag=True):
     """Machines that have the chunk or are downloading it. The caller should prefer a nearby one."""
 
@@ -545,7 +539,7 @@ class ChunkPending(Record, tag=True):
 
 
 class RequestChunk(Request[bytes | ChunkReferral | ChunkPending | None]):
-    """Like `GetChunk`, but the responder may refer the caller to others, or ask it to wait.
+    """Get a chunk by hash. The responder may refer the caller to others, ask it to wait or fail with `busy`.
 
     Attributes:
         is_direct: The caller accepts no referral.

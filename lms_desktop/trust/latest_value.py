@@ -13,10 +13,7 @@ MAX_VALUE_BYTES: Final = 768 * 1024
 MAX_VALUE_BLOBS: Final = 2_048
 MAX_TTL_S: Final = 60 * 86_400
 KEEP_TTL_S: Final = MAX_TTL_S
-"""The time to live that marks a value as a user's work, which is kept until it is replaced.
-
-Only nodes of version 0.1.0 let such a value expire.
-"""
+"""The time to live that marks a value as a user's work, which is kept until it is replaced."""
 QUARANTINE_PREFIX: Final = "?"
 """Starts the topic of a value that arrived after its author's key was replaced. See `quarantined`."""
 

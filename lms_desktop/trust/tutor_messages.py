@@ -211,7 +211,7 @@ class TutorAnswer(SignedRecord):
         reason: Why the question was not answered.
         engine: The engine that generated `text`.
         unsupported: (start, end) character spans of `text` that no source supports.
-        work_check: What code found in the student's work. Before rules version 2, `reason` has it in English.
+        work_check: What code found in the student's work.
         is_deferred: The language model was busy or failed, so `text` has only the quotes. The author can ask
             for the generated explanation later.
         checked_lines: The lines that `work_check` is about.

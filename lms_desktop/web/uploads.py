@@ -82,8 +82,6 @@ class ChosenFile:
 class UploadStage(IntEnum):
     """How far an upload has come."""
 
-    HELD = 0
-    """The student has not pressed Submit. Only release 0.1.0 stored this; see `selections`."""
     QUEUED = 1
     DELIVERED = 2
     """The submission has reached the school, and is in the outbox of the gateway's node."""
@@ -109,7 +107,6 @@ class UploadStatus:
     """The status to display for work on this device that has not reached the school.
 
     Attributes:
-        held: It is only a selection of files.
         failed: It is not retried automatically.
         done: Bytes sent out of `total`, while `sending`.
         progress: The same in words, with the time left.
@@ -121,7 +118,6 @@ class UploadStatus:
     title: str
     note: str
     names: tuple[str, ...]
-    held: bool
     failed: bool
     sending: bool
     done: int
@@ -208,9 +204,9 @@ class UploadQueue:
         return files
 
     async def retry(self, upload_id: str) -> None:
-        """Send an upload now, even one that is held or has failed."""
+        """Send an upload now, even one that has failed."""
         upload = await self._require(upload_id)
-        if upload.names and upload.stage in (UploadStage.HELD, UploadStage.FAILED):
+        if upload.names and upload.stage is UploadStage.FAILED:
             await self._storage.write(await self._stamp(upload_id))
             await self._update(upload_id, stage=UploadStage.QUEUED, queued_ms=_now_ms(), error="")
         self.wake(is_reconnection=True)
@@ -508,7 +504,6 @@ def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> Uplo
         upload.title,
         upload.note,
         upload.names,
-        held=upload.stage is UploadStage.HELD,
         failed=upload.stage is UploadStage.FAILED,
         sending=delivery.meter is not None,
         done=meter.done,

@@ -3,9 +3,9 @@
 
 const PREFIX = `site ${registration.scope} `;
 const CACHE = PREFIX + RELEASE.version;
-const LANGUAGE = new URL(location).searchParams.get("language") ?? "";
+const LANGUAGE = new URL(location).searchParams.get("language");
 
-/** Of the language packs, keep only the reader's. Release 0.1.0 registered without a language, and gets all. */
+/** Of the language packs, keep only the reader's. */
 const isNeeded = ([path]) => !path.startsWith("languages/") || path.startsWith(`languages/${LANGUAGE}`);
 
 async function install() {

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.peer_transport import PeerTransport
-from lms_desktop.protocol.peers import GetChunk, RequestChunk, StoreBlob
+from lms_desktop.protocol.peers import RequestChunk, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from lms_desktop.trust.manifest import chunk_hash
 from tests.node.blobs.files import temporary_store
@@ -43,7 +43,7 @@ def record_copies(*transports: PeerTransport) -> list[ChunkCopy]:
 
         async def recorded(machine: int, rpc: Request[Any], *args: Any, **options: Any) -> Any:
             response = await request(machine, rpc, *args, **options)
-            if isinstance(rpc, GetChunk | RequestChunk) and isinstance(response, bytes):
+            if isinstance(rpc, RequestChunk) and isinstance(response, bytes):
                 copies.append(ChunkCopy(machine, me, rpc.digest))
             elif isinstance(rpc, StoreBlob) and rpc.chunk is not None:
                 copies.append(ChunkCopy(me, machine, chunk_hash(rpc.chunk[1])))

@@ -3,14 +3,12 @@
 import io
 
 import pytest
-from msgspec.structs import replace
 from PIL import Image
 
 from lms_desktop.client.courses import extensions
 from lms_desktop.client.courses.file_requirements import parse_requirements
 from lms_desktop.web.screens.selection import required_pdf_name
-from lms_desktop.web.uploads import ChosenFile, StoredUpload, UploadStage
-from lms_desktop.wire import decode, encode
+from lms_desktop.web.uploads import ChosenFile
 from tests.e2e.lab import Classroom
 from tests.web.phone import ESSAY, Phone, with_phone
 from tests.web.photos import camera_photo, save_image
@@ -132,20 +130,5 @@ def test_chosen_files_can_be_saved_after_the_assignment_closes(classroom: Classr
             assert (await tab.press(ESSAY.name)).download == (ESSAY.name, ESSAY.data)
             await tab.press("Delete from this device")
             assert not [key for key in phone.storage if "/select" in key]
-
-    with_phone(classroom, scenario)
-
-
-def test_files_that_were_chosen_in_the_first_release_can_still_be_edited(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        await phone.queue_offline(ESSAY)
-        (key,) = (key for key in phone.storage if "/upload/" in key)
-        phone.storage[key] = encode(replace(decode(StoredUpload, phone.storage[key]), stage=UploadStage.HELD))
-        async with phone.tab() as app:
-            tab = Tab(app)
-            await tab.open(f"assignment/{classroom.assignment}")
-            await tab.press("Cancel and edit")
-            await tab.press("Submit", note="")
-            assert await phone.submitted() == [[ESSAY]]
 
     with_phone(classroom, scenario)

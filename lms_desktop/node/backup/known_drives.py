@@ -63,7 +63,7 @@ def _has_had_another_drive(data_dir: Path, school_dir: Path, others: list[_Known
     folder = school_dir.parent
     if any(drive.folder == str(folder) for drive in others):
         return True
-    # Version 0.2.0 wrote no ID, so its drive is recognised by the backups on it.
+    # If the list of IDs was lost, the drive is still recognised by the backups on it.
     plan = plans.load(data_dir)
     return plan.completed is not None and Path(plan.folder) == folder and not school_dir.is_dir()
 

@@ -5,8 +5,6 @@ Thaler and Ravishankar, 1998). The holder sends the chunk to the first node that
 *referral*: a list of the nodes that asked before them. A node follows a referral only to a peer that it
 measures to be nearby, and waits while that peer is still downloading. It abandons a peer that takes far
 longer than another holder would.
-
-Until the school has rules version 2, there are no referrals or probes.
 """
 
 import asyncio
@@ -28,7 +26,6 @@ from lms_desktop.protocol.peers import (
     MAX_REFERRALS,
     ChunkPending,
     ChunkReferral,
-    GetChunk,
     ProbeSpeed,
     RequestChunk,
 )
@@ -47,18 +44,6 @@ PATIENCE: Final = 8
 """A chunk request is abandoned once it has taken this many times as long as another peer would need."""
 REFERRAL_TTL_S: Final = 600.0
 MAX_REFERRED_CHUNKS: Final = 4_096
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterView:
-    """What blob transfers need to know from the ledger.
-
-    Attributes:
-        has_referrals: Returns whether every machine understands `RequestChunk` and `ProbeSpeed`.
-    """
-
-    storage_nodes: Callable[[], Collection[int]]
-    has_referrals: Callable[[], bool]
 
 
 @dataclass(slots=True, eq=False)
@@ -120,12 +105,16 @@ class ChunkExchange:
     """Downloads single chunks from peers, and serves peers' requests. Callers store what they download."""
 
     def __init__(
-        self, store: BlobStore, transport: PeerTransport, selector: PeerSelector, cluster: ClusterView
+        self,
+        store: BlobStore,
+        transport: PeerTransport,
+        selector: PeerSelector,
+        storage_nodes: Callable[[], Collection[int]],
     ) -> None:
         self._store = store
         self._transport = transport
         self._selector = selector
-        self._cluster = cluster
+        self.storage_nodes = storage_nodes
         self._speeds = PeerSpeeds(selector, transport.timeouts.blob_nearby_s)
         self._holders = RecentHolders()
         self._downloads: dict[bytes, ChunkDownload] = {}
@@ -133,7 +122,6 @@ class ChunkExchange:
             partial(asyncio.Semaphore, MAX_REQUESTS_PER_HOLDER)
         )
         self._upload_slots: dict[int, float] = {}
-        transport.on_request(GetChunk, lambda sender, request: self._send(sender.machine, request.digest))
         transport.on_request(RequestChunk, self._serve)
         transport.on_request(ProbeSpeed, lambda _sender, request: bytes(request.size))
 
@@ -148,7 +136,7 @@ class ChunkExchange:
         Args:
             last: Machines to avoid, to save their bandwidth. Only peers that recently failed come after them.
         """
-        storage_nodes = self._cluster.storage_nodes()
+        storage_nodes = self.storage_nodes()
 
         def key(machine: int) -> tuple[bool, bool, bool, bytes]:
             weight = chunk_hash(digest + machine.to_bytes(8, "big"))
@@ -228,7 +216,7 @@ class ChunkExchange:
         download.peer = peer
         request = asyncio.create_task(self._request(download, peer, is_direct=is_direct))
         tasks: list[asyncio.Task[object]] = [request]
-        if alternative is not None and self._cluster.has_referrals():
+        if alternative is not None:
             tasks.append(asyncio.create_task(self._wait_until_overdue(peer, alternative)))
         try:
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -246,7 +234,7 @@ class ChunkExchange:
         first check.
         """
         timeouts = self._transport.timeouts
-        is_trusted = peer in self._cluster.storage_nodes()
+        is_trusted = peer in self.storage_nodes()
         interval_s = timeouts.blob_stall_timeout_s if is_trusted else timeouts.transfer_slow_after_s
         started_at = time.monotonic()
         while True:
@@ -258,12 +246,9 @@ class ChunkExchange:
     async def _request(
         self, download: ChunkDownload, peer: int, *, is_direct: bool
     ) -> bytes | ChunkReferral | None:
+        request = RequestChunk(download.digest, is_direct, self._transport.is_reachable)
         try:
-            if self._cluster.has_referrals():
-                request = RequestChunk(download.digest, is_direct, self._transport.is_reachable)
-                response = await self._poll(download, peer, request)
-            else:
-                response = await self._selector.request(peer, GetChunk(download.digest), download.report)
+            response = await self._poll(download, peer, request)
         except PeerError:
             return None
         if isinstance(response, bytes) and await asyncio.to_thread(chunk_hash, response) != download.digest:
@@ -292,7 +277,7 @@ class ChunkExchange:
         return None
 
     def _is_between_storage_nodes(self, peer: int) -> bool:
-        storage_nodes = self._cluster.storage_nodes()
+        storage_nodes = self.storage_nodes()
         return peer in storage_nodes and self._transport.header.machine in storage_nodes
 
     # --- Serving ---
@@ -311,7 +296,7 @@ class ChunkExchange:
         digest = request.digest
         download = self._downloads.get(digest)
         # Only referrals are ordered. Workstations that ask each other at random would wait in a circle.
-        may_relay = request.is_direct or self._transport.header.machine in self._cluster.storage_nodes()
+        may_relay = request.is_direct or self._transport.header.machine in self.storage_nodes()
         is_coming = may_relay and download is not None and download.peer != sender.machine
         data = None if is_coming else await asyncio.to_thread(self._store.chunk, digest)
         if data is None and not is_coming:
@@ -325,10 +310,6 @@ class ChunkExchange:
         if earlier:
             return ChunkReferral(earlier)
         return data if download is None or data is not None else await _relay(download)
-
-    async def _send(self, machine: int, digest: bytes) -> bytes | None:
-        self._acquire_upload_slot(machine)
-        return await asyncio.to_thread(self._store.chunk, digest)
 
     def _acquire_upload_slot(self, machine: int) -> None:
         """Raise `PeerError` if too many other peers are being served."""

@@ -10,11 +10,11 @@ import contextlib
 import math
 import random
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from functools import partial
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.blobs.chunk_exchange import ChunkExchange, ClusterView
+from lms_desktop.node.blobs.chunk_exchange import ChunkExchange
 from lms_desktop.node.blobs.store import BlobError, BlobStore, InvalidBlobError
 from lms_desktop.node.blobs.upload_scheduler import SMALL_BLOB_BYTES, Turn, UploadScheduler
 from lms_desktop.node.errors import DiskFullError, PeerError
@@ -35,7 +35,6 @@ OFFER_TTL_S = 15.0
 PREFETCH_PAUSE_S = 0.5
 """Prefetching stays paused for this long after a chunk that a user waited for, because more may follow."""
 UNAVAILABLE_HINT = translatable("Turn on a computer that has the file, then try again.")
-_NO_CLUSTER = ClusterView(storage_nodes=tuple, has_referrals=lambda: False)
 
 
 class BlobUnavailableError(BlobError):
@@ -99,15 +98,14 @@ class Swarm:
         self,
         store: BlobStore,
         peers: PeerTransport,
-        cluster: ClusterView = _NO_CLUSTER,
+        storage_nodes: Callable[[], Collection[int]] = tuple,
         *,
         rng: random.Random | None = None,
     ) -> None:
         self._store = store
-        self.cluster = cluster
         self.timeouts = peers.timeouts
         self.selector = PeerSelector(peers, self.timeouts.blob_peer_backoff_s, rng)
-        self.chunks = ChunkExchange(store, peers, self.selector, cluster)
+        self.chunks = ChunkExchange(store, peers, self.selector, storage_nodes)
         self._uploads = UploadScheduler()
         self._transfers: dict[bytes, Transfer] = {}
         self._prefetching = asyncio.Lock()
@@ -254,7 +252,7 @@ class Swarm:
 
         A slow storage node is then not abandoned for a nearby peer, which may not have the chunk.
         """
-        storage_nodes = self.cluster.storage_nodes()
+        storage_nodes = self.chunks.storage_nodes()
         if ranked[0] not in storage_nodes:
             return ranked
         return [machine for machine in ranked if machine in storage_nodes]
@@ -385,7 +383,7 @@ class _Download:
             return
         self._refreshed_at = time.monotonic()
         complete = (1 << len(manifest.hashes)) - 1
-        likely = {*self._swarm.cluster.storage_nodes(), *self._transfer.authors}
+        likely = {*self._swarm.chunks.storage_nodes(), *self._transfer.authors}
         machines = [
             machine
             for machine in self._selector.available(self._sources)
@@ -424,7 +422,7 @@ class _Download:
         """
         unanswered = self._bitmap_requests.keys() - self._bitmaps.keys()
         return time.monotonic() - self._first_bitmap_at < RETRY_DELAY_S and not unanswered.isdisjoint(
-            self._swarm.cluster.storage_nodes()
+            self._swarm.chunks.storage_nodes()
         )
 
     def _has_turn(self, manifest: Manifest) -> bool:

@@ -67,9 +67,7 @@ class _Author(NamedTuple):
 
     Attributes:
         key: The current signing key, or None if the person is unknown or cannot sign in.
-        former_keys: The keys that are replaced, revoked or deactivated. The list is empty under rules version
-            1, which refuses values that are signed with such keys. Under version 2, it is empty for a
-            deactivated person.
+        former_keys: The keys that are replaced, revoked or deactivated.
         erasure: The latest erasure of the person's data.
     """
 
@@ -221,7 +219,7 @@ class LatestValueService:
         if value.is_work:
             status = await self._quarantine(value, times, self._host.machine, self._has_blobs)
             if status is PutStatus.STORED:
-                self._replicate(value, 0)
+                self._replicator.add(value, 0)
 
     async def _repair_now(self) -> int:
         await self._repair.catch_up(REPAIR_WAIT_S)
@@ -270,7 +268,6 @@ class LatestValueService:
     def _load_author(self, person: int) -> _Author:
         db = self._host.ledger.db
         key = active_signing_key(db, person)
-        former_keys = []
         former_keys = [row.signing for row in list_signing_keys_of(db, (person,)) if row.signing != key]
         (erasure,) = list_last_erasures(db, (person,))
         return _Author(key, former_keys, erasure)
@@ -348,7 +345,7 @@ class LatestValueService:
             try:
                 if not has_resumed:
                     for value, times in await self._store.local_values():
-                        self._replicate(value, times.before(self._host.clock.utc_ms()).written)
+                        self._replicator.add(value, times.before(self._host.clock.utc_ms()).written)
                     has_resumed = True
                 await self._sweep()
             except (NodeError, sqlite3.Error, OSError):
@@ -356,14 +353,6 @@ class LatestValueService:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(SWEEP_INTERVAL_S):
                     await self._purged.wait()
-
-    def _replicate(self, value: LatestValue, age_ms: int) -> None:
-        """Start replicating a value that was written `age_ms` ago.
-
-        Work that must never expire is sent with an age of 0, because nodes of version 0.1.0 refuse any value
-        whose time to live has passed.
-        """
-        self._replicator.add(value, 0 if value.ttl_s == KEEP_TTL_S else age_ms)
 
     async def _sweep(self) -> None:
         db = self._host.ledger.db
@@ -408,7 +397,7 @@ class LatestValueService:
         for info in spare:
             for raw, _ages in filter(None, await self._store.fetch([info.key])):
                 value = LatestValue.parse(raw)
-                self._replicate(value, 0)
+                self._replicator.add(value, 0)
                 self._offered.add(value.signature)
 
 

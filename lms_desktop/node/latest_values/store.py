@@ -255,10 +255,6 @@ class ValueStore:
         info = await self._run(lambda _db: self._info(key))
         return None if info is None else info.version
 
-    async def renew(self, values: Sequence[ValueInfo]) -> None:
-        """Restart these values' times to live, and list them in the feed again."""
-        await self._run(self._renew, values)
-
     async def delete(self, values: Sequence[ValueInfo]) -> None:
         """Overwrite these values on disk, unless they have been replaced since."""
         await self._run(self._delete, values)
@@ -444,11 +440,6 @@ class ValueStore:
             values.append((raw, times.before(now)))
             size += len(raw)
         return ValuePage(tuple(values), has_more=False)
-
-    def _renew(self, db: sqlite3.Connection, values: Sequence[ValueInfo]) -> None:
-        with db:
-            for info in filter(None, (self._info(old.key) for old in values)):
-                self._set_times(db, info, replace(info.times, written=self._now_ms()))
 
     def _delete(self, db: sqlite3.Connection, values: Sequence[ValueInfo]) -> None:
         with db:

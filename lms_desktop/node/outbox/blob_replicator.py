@@ -301,9 +301,8 @@ class BlobReplicator:
         online = filter(self._transport.is_online, candidates)
         is_stored = not item.attestations.keys().isdisjoint(candidates)
         node = None if is_stored else next(chain(online, candidates), None)
-        cluster = self._swarm.cluster
         # A storage node does not refer the other storage nodes, so they would each download from it.
-        will_refer = cluster.has_referrals() and self._machine not in cluster.storage_nodes()
+        will_refer = self._machine not in self._swarm.chunks.storage_nodes()
         is_pipelined = will_refer and len(manifest.hashes) > 1
         return FirstCopy(node, self._host.timeouts, is_pipelined=is_pipelined)
 

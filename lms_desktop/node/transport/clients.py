@@ -26,7 +26,6 @@ from lms_desktop.protocol.consensus import AppendEntries, InstallSegments, Timeo
 from lms_desktop.protocol.latest_values import FetchValues, GetValues, ListValueChanges
 from lms_desktop.protocol.peers import (
     ForwardedCommands,
-    GetChunk,
     GetDocumentStatuses,
     GetEntryPayload,
     GetLogEntry,
@@ -77,7 +76,6 @@ Parts stand in for heartbeats, so several must arrive within an election timeout
 BAD_RESPONSE: Final = "bad_answer"
 """The error code for a response that does not match its request's response type."""
 LONG_RESPONSE_BYTES: Final[Mapping[type, int]] = {
-    GetChunk: 1 << 20,
     RequestChunk: 1 << 20,
     ReadModel: 1 << 20,
     FetchValues: 1 << 20,
@@ -106,7 +104,6 @@ ALLOWANCE_FACTOR: Final = 4
 The margin is for responses that are longer than usual, or that overtake an earlier one.
 """
 _BULK_REQUESTS: Final = (
-    GetChunk,
     RequestChunk,
     GetSegmentIndex,
     GetSegmentPayloads,

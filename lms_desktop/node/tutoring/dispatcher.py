@@ -31,7 +31,6 @@ from lms_desktop.protocol.tutor import (
     QuestionQueued,
     QuestionUpdate,
     RelevanceChecked,
-    RelevanceReason,
     SourcesRetrieved,
     TextDelta,
     WorkerBusy,
@@ -109,8 +108,6 @@ class OpenQuestion:
                 if self.relevance == update:  # repeated by a replacement worker
                     return
                 self.relevance = update
-                if update.reason == RelevanceReason.WORK_CHECK:  # older apps would display the code
-                    return
             case SourcesRetrieved(sources=sources):
                 if self.sources == sources:
                     return
@@ -383,9 +380,6 @@ class QuestionDispatcher:
         sources = question.sources
         if relevance.verdict is not AnswerStatus.ANSWERED:
             sources = () if relevance.nearest is None else (relevance.nearest,)
-        reason = relevance.reason[:MAX_REASON_LENGTH]
-        if done.work_check and not wire.at_version(done, self._authoriser.rules_version).work_check:
-            reason = _as_reason(done.work_check)
         try:
             answer = TutorAnswer(
                 machine=self._machine,
@@ -393,7 +387,7 @@ class QuestionDispatcher:
                 time_ms=self._now_ms(),
                 status=relevance.verdict,
                 score=relevance.score,
-                reason=reason,
+                reason=relevance.reason[:MAX_REASON_LENGTH],
                 engine=done.engine,
                 text=done.text,
                 sources=sources,
@@ -430,16 +424,6 @@ class QuestionDispatcher:
         if question.sent:
             self._send(Cancel(question_id))
         self.dispatch()
-
-
-def _as_reason(work_check: Text) -> str:
-    """Shorten the result of checking a student's work to fit in an answer's `reason` field.
-
-    Every release displays that field as text if it is not a known code.
-    """
-    text = str(work_check)
-    half = MAX_REASON_LENGTH // 2 - 1
-    return text if len(text) <= MAX_REASON_LENGTH else f"{text[:half]}…{text[-half:]}"
 
 
 def _fingerprint(request: TutorQuestion) -> bytes:

@@ -314,7 +314,7 @@ def _catalogue_option(name: str) -> ModelOption:
 
 
 def _option(name: str, info: ModelInfo, *, installed: bool = False) -> ModelOption:
-    description = _DESCRIPTIONS.get(name.removesuffix("-gguf"))  # 0.1.0 installed GGUF files with this suffix
+    description = _DESCRIPTIONS.get(name)
     text = translatable(description) if description else ""
     memory = model_store.required_memory(info)
     return ModelOption(name, text, info.file_bytes, memory, installed, _find_problem(info))

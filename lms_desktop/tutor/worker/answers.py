@@ -181,7 +181,7 @@ def redact_for_model(request: AuthorisedQuestion, course: IndexedCourse) -> Auth
     program that comes with its error message is kept, because the model needs it to explain the error.
 
     An earlier answer that cites no source is removed too, so that the model does not build on unconfirmed
-    text. Apps of version 0.2.0 send such answers as history.
+    text. The history comes from the app, which is not trusted to leave such answers out.
     """
     history = tuple(
         (question, answer if has_citation(answer) else "")

@@ -172,8 +172,8 @@ async def unsent(app: App) -> Element | None:
 
     entries = []
     for upload in await app.uploads.list():
-        state = _("Not submitted yet") if upload.held else _("Keep this page open until it is sent.")
-        entries.append(entry(upload.title, upload.assignment, upload.error or state))
+        state = upload.error or _("Keep this page open until it is sent.")
+        entries.append(entry(upload.title, upload.assignment, state))
     for selection in (await app.selections.load_all()).values():
         entries.append(entry(selection.title, selection.assignment, _("Not submitted yet")))
     return rows(_("Saved on this device"), entries)

@@ -218,7 +218,7 @@ async def leftovers(app: App, *, assignment: str) -> Element:
 
 
 def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
-    if upload.held or upload.failed:
+    if upload.failed:
         advice = _("Your work is saved on this device.")
     elif upload.sending:
         advice = _("Sending ... Keep this page open.")
@@ -230,11 +230,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
         for index, name in enumerate(upload.names)
     )
     delete = button(_("Delete from this device"), call("submission.discard", upload=upload.id), kind="danger")
-    retry_button = button(
-        _("Submit") if upload.held else _("Try again"),
-        call("submission.retry", upload=upload.id),
-        kind="primary",
-    )
+    retry_button = button(_("Try again"), call("submission.retry", upload=upload.id), kind="primary")
     return h(
         "div.stack.unsent",
         h("p", pill(_("Not submitted"), "danger"), " ", advice, data_announce=True),

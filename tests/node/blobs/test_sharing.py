@@ -16,7 +16,6 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.node.blobs import chunk_exchange
-from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
 from lms_desktop.node.blobs.upload_scheduler import UploadScheduler
 from lms_desktop.node.errors import PeerError
@@ -70,8 +69,7 @@ async def swarm_network(
 ) -> AsyncIterator[SwarmNetwork]:
     """Yield three storage nodes, and `others` machines numbered from 4."""
     async with connected_blob_peers(folder, len(STORAGE) + others, timeouts) as peers:
-        cluster = ClusterView(lambda: STORAGE, lambda: True)
-        swarms = {peer.number: Swarm(peer.store, peer.transport, cluster) for peer in peers}
+        swarms = {peer.number: Swarm(peer.store, peer.transport, lambda: STORAGE) for peer in peers}
         for peer in peers:  # This stands for the gossip by which a node knows that it can be reached.
             peer.transport._reached_at += 1_000
         copies = record_copies(*(peer.transport for peer in peers))

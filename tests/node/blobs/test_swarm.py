@@ -12,7 +12,7 @@ from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport.peer_transport import Sender
-from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap
+from lms_desktop.protocol.peers import GetChunkBitmap, RequestChunk
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
@@ -33,7 +33,7 @@ def wait_for_all_bitmaps(machine: BlobPeer, holders: int) -> None:
     request, responded = machine.transport.request, set[int]()
 
     async def delayed_request(holder: int, rpc: Request[ResponseT], *args: Any) -> ResponseT:
-        if isinstance(rpc, GetChunk):
+        if isinstance(rpc, RequestChunk):
             await eventually(lambda: len(responded) == holders)
         response = await request(holder, rpc, *args)
         if isinstance(rpc, GetChunkBitmap):
@@ -101,14 +101,14 @@ def test_peer_that_sends_corrupt_chunks_is_avoided(tmp_path: Path) -> None:
                 name, manifest = store_blob(machine.store, DATA, CHUNK)
             lies = 0
 
-            def lie(_: Sender, request: GetChunk) -> bytes:
+            def lie(_: Sender, request: RequestChunk) -> bytes:
                 nonlocal lies
                 lies += 1
                 data = machines[0].store.chunk(request.digest)
                 assert data is not None
                 return bytes([data[0] ^ 1]) + data[1:]
 
-            machines[0].transport.on_request(GetChunk, lie)
+            machines[0].transport.on_request(RequestChunk, lie)
             wait_for_all_bitmaps(machines[2], 2)
             await swarms[2].fetch(name, lambda: [1, 2])
             assert read_blob(machines[2].store, manifest) == DATA
@@ -135,7 +135,7 @@ def test_a_stalled_holder_is_dropped(tmp_path: Path) -> None:
                 request_count += 1
                 await asyncio.sleep(3600)
 
-            machines[0].transport.on_request(GetChunk, stall)
+            machines[0].transport.on_request(RequestChunk, stall)
             await swarms[2].fetch(name, lambda: [1, 2])
             assert read_blob(machines[2].store, manifest) == DATA
             assert request_count <= 8

@@ -260,14 +260,3 @@ def test_workstation_keeps_work_until_every_primary_replica_has_it(network: Netw
     for machine in (1, 2, 3):
         network.sweep(machine)
         network.wait_for_counters(machine, 1)
-
-
-def test_old_work_is_offered_as_new_while_some_nodes_may_expire_it(network: Network) -> None:
-    network.room.world.db.execute("UPDATE school_settings SET rules_version = 1")
-    network.start(4)
-    network.put(4, ttl_s=KEEP_TTL_S)
-    network.pass_days(100)
-    for _sweep in range(2):
-        network.sweep(4)
-    page = network.run(network.handlers[4][GetValues](None, GetValues("test", 1, 0)))
-    assert [(ages.written, ages.received) for _raw, ages in page.values] == [(0, 100 * DAY)]

@@ -11,14 +11,13 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.outbox import blob_replicator
 from lms_desktop.node.outbox.first_copy import FirstCopy
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.protocol.peers import FetchProgress, GetChunk, GetChunkBitmap, RequestChunk, StoreBlob
+from lms_desktop.protocol.peers import FetchProgress, GetChunkBitmap, RequestChunk, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.blob_peers import ChunkCopy, before_requests, record_copies
 from tests.node.blobs.files import manifest_of
@@ -37,27 +36,23 @@ def sent_by(author: InProcessNode, copies: list[ChunkCopy]) -> Counter[bytes]:
     return Counter(copy.digest for copy in copies if copy.source == author.number)
 
 
-def set_view(nodes: InProcessCluster, storage_nodes: Collection[int], *, has_referrals: bool) -> None:
+def set_view(nodes: InProcessCluster, storage_nodes: Collection[int]) -> None:
     """Make the transfers of all nodes see this cluster."""
     for node in nodes.running.values():
-        swarm = node.work._swarm
-        swarm.cluster = ClusterView(lambda: storage_nodes, lambda: has_referrals)
-        swarm.chunks._cluster = swarm.cluster
+        node.work._swarm.chunks.storage_nodes = lambda: storage_nodes
 
 
-@pytest.mark.parametrize(("has_referrals", "is_storage_node"), [(True, False), (True, True), (False, False)])
-def test_each_chunk_leaves_the_author_once(
-    tmp_path: Path, has_referrals: bool, is_storage_node: bool
-) -> None:
+@pytest.mark.parametrize("is_storage_node", [False, True])
+def test_each_chunk_leaves_the_author_once(tmp_path: Path, is_storage_node: bool) -> None:
     async def slow_link(_machine: int, rpc: Request[Any]) -> None:
-        if isinstance(rpc, GetChunk | RequestChunk) and rpc.digest == CHUNKS[-1]:
+        if isinstance(rpc, RequestChunk) and rpc.digest == CHUNKS[-1]:
             await asyncio.sleep(2.0)  # The author hears of progress before the first copy is complete.
 
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, timeouts=PATIENT) as nodes:
             author = await nodes.leader()
             others = nodes.running.keys() - {author.number}
-            set_view(nodes, set(nodes.running) if is_storage_node else others, has_referrals=has_referrals)
+            set_view(nodes, set(nodes.running) if is_storage_node else others)
             for number in others:
                 before_requests(nodes.running[number].endpoint.transport, slow_link)
             copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
@@ -91,7 +86,7 @@ def test_another_storage_node_takes_over_and_fetches_only_what_it_lacks(tmp_path
         async with in_process_cluster(tmp_path, timeouts=timeouts) as nodes:
             author = await nodes.leader()
             first, second = (node for node in nodes.running.values() if node is not author)
-            set_view(nodes, (first.number, second.number), has_referrals=True)
+            set_view(nodes, (first.number, second.number))
             copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
 
             async def hold_the_rest(_machine: int, rpc: Request[Any]) -> None:

@@ -14,7 +14,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.protocol.latest_values import ReplicateValues
-from lms_desktop.protocol.peers import ForwardedCommands, GetChunk, GetFreeSpace, StoreBlob
+from lms_desktop.protocol.peers import ForwardedCommands, GetFreeSpace, RequestChunk, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all, connected_endpoints
 from tests.node.raft_hosts import host_cluster, run, wait_for_leader
@@ -25,7 +25,7 @@ from tests.support.timeouts import WAIT_S
 RATE = 100_000
 TIMEOUT_S = 1.5
 CHUNK = os.urandom(1 << 20)
-GET_CHUNK = GetChunk(bytes(32))
+GET_CHUNK = RequestChunk(bytes(32), is_direct=True, is_reachable=True)
 
 
 class GetUndeclared(Request[bytes]):
@@ -39,7 +39,7 @@ async def slow_pair(
     """Yield machine 1 and its link to machine 2, which serves `chunk` and returns what is pushed to it."""
     client = Endpoint(1, timeouts=timeouts)
     server = Endpoint(2, timeouts=timeouts)
-    server.transport.on_request(GetChunk, lambda *_: chunk)
+    server.transport.on_request(RequestChunk, lambda *_: chunk)
     server.transport.on_request(GetUndeclared, lambda *_: chunk)
     server.transport.on_request(StoreBlob, lambda _, request: request.chunk[1][-100:])
     server.transport.on_request(ReplicateValues, lambda *_: ())
@@ -54,7 +54,7 @@ async def slow_pair(
         await server.close()
 
 
-async def start_download(client: Endpoint, timeout_s: float = WAIT_S) -> asyncio.Task[bytes | None]:
+async def start_download(client: Endpoint, timeout_s: float = WAIT_S) -> asyncio.Task[object]:
     """Return a request for the chunk, once some of it has arrived."""
     progress: list[int] = []
     download = asyncio.create_task(client.transport.request(2, GET_CHUNK, timeout_s, progress.append))
@@ -177,8 +177,8 @@ def test_slow_source_becomes_the_last_choice() -> None:
     async def main() -> None:
         timeouts = Timeouts(transfer_request_timeout_s=WAIT_S, transfer_slow_after_s=0.5)
         async with connected_endpoints(1, 2, 3, timeouts=timeouts) as (client, slow, fast):
-            slow.transport.on_request(GetChunk, lambda *_: CHUNK[:5_000])
-            fast.transport.on_request(GetChunk, lambda *_: CHUNK)
+            slow.transport.on_request(RequestChunk, lambda *_: CHUNK[:5_000])
+            fast.transport.on_request(RequestChunk, lambda *_: CHUNK)
             selector = PeerSelector(client.transport, backoff_s=0)
             async with behind_slow_link(client, [slow], 5_000):
                 for machine in (3, 2):

@@ -4,7 +4,7 @@ import pytest
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.errors import translatable
-from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser, checking_level
+from lms_desktop.node.tutoring.authorisation import checking_level
 from lms_desktop.protocol.tutor import (
     AnswerFinished,
     AnswerSigned,
@@ -20,7 +20,6 @@ from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import AttemptStart, SittingEnd
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorHelpLevel, TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus, CheckedLine, LineVerdict, TutorAnswer
-from lms_desktop.wire import required_version
 from tests.node.tutoring.dispatcher_harness import Harness
 from tests.school.conftest import classroom
 from tests.school.world import START, ZONE, Classroom, fake_encrypted_item, seed
@@ -120,19 +119,6 @@ def signed_check() -> TutorAnswer:
 
 
 def test_check_is_signed_untranslated() -> None:
-    assert signed_check().work_check == CHECK
-
-
-def test_lines_are_signed_only_once_the_school_has_updated(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert signed_check().checked_lines == LINES
-    monkeypatch.setattr(QuestionAuthoriser, "rules_version", 2)
     answer = signed_check()
-    assert required_version(answer) == 2
     assert (answer.reason, answer.work_check) == (RelevanceReason.WORK_CHECK, CHECK)
-
-
-def test_school_on_the_first_rules_gets_the_check_as_a_reason(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(QuestionAuthoriser, "rules_version", 1)
-    answer = signed_check()
-    assert required_version(answer) == 1
-    assert answer.reason == "The arithmetic holds in 1 + 1 = 2."
+    assert answer.checked_lines == LINES

@@ -5,7 +5,6 @@ from collections.abc import Callable
 
 import pytest
 
-from lms_desktop import wire
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.tutoring.dispatcher import DEADLINE_GRACE_S
@@ -247,19 +246,6 @@ def test_quiz_draft_and_host_test_wait_for_the_model_and_report_its_failure() ->
         harness.quote(question_id)
         harness.dispatcher.on_update(QuestionUpdate(question_id, AnswerFailed("deadline", "", True)))
         assert harness.failure(question_id) == "deadline"
-
-
-def test_school_on_the_first_rules_gets_quotes_that_its_apps_can_read(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(wire, "RULES_VERSION", 1)
-    harness = Harness()
-    question_id = harness.ask()
-    harness.quote(question_id)
-    harness.dispatcher.on_update(QuestionUpdate(question_id, WorkerBusy()))
-    answer = harness.answer(question_id)
-    assert (answer.engine, answer.sources) == ("extractive", (SOURCE,))
-    assert wire.required_version(answer) == 1
 
 
 def test_abandoned_question_is_cancelled() -> None:

@@ -7,7 +7,6 @@ from pathlib import Path
 import psutil
 import pytest
 
-from lms_desktop.node.tutoring import service
 from lms_desktop.protocol.local import ListTutors
 from lms_desktop.protocol.tutor import (
     CPU_DEVICE,
@@ -20,7 +19,6 @@ from lms_desktop.protocol.tutor import (
     TextDelta,
 )
 from lms_desktop.tutor.llm import model_store
-from lms_desktop.wire import required_version
 from tests.node.tutoring.cluster import (
     GRAPHS,
     HEAPS,
@@ -134,21 +132,15 @@ def test_question_survives_llama_cpp_being_killed(tmp_path: Path) -> None:
     run(scenario())
 
 
-@pytest.mark.parametrize(("rules_version", "device"), [(1, ""), (2, CPU_DEVICE)])
-def test_device_is_reported_once_every_computer_can_decode_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, rules_version: int, device: str
-) -> None:
-    monkeypatch.setattr(service, "active_rules_version", lambda _: rules_version)
-
+def test_device_is_reported_to_other_computers(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST]) as cluster:
             host = cluster.node(HOST)
             workstation = cluster.node(WORKSTATION)
             await eventually(lambda: host.is_ready and workstation.tutoring.candidates(0) == [HOST])
             host.tutoring._supervisor.ready = Ready("generative", "tiny", "", CPU_DEVICE)
-            assert required_version(host.tutoring.state()) == rules_version
             (tutor,) = await workstation.tutoring._list_tutors(ListTutors())
-            assert (tutor.model, tutor.device) == ("tiny", device)
+            assert (tutor.model, tutor.device) == ("tiny", CPU_DEVICE)
 
     run(scenario())
 

@@ -198,5 +198,5 @@ def test_text_that_another_release_extracted_is_read_again(tmp_path: Path) -> No
 
     assert survivors() == []
     assert survivors() == files
-    (folder / library_module.VERSION_FILE).write_text("3")  # 0.2.0, which cut deeply nested HTML short
+    (folder / library_module.VERSION_FILE).write_text("3")
     assert survivors() == []

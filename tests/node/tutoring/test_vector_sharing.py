@@ -49,17 +49,13 @@ def test_workstation_wakes_the_source_and_fetches_every_vector(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("obstacle", ["source fails", "update is not finished"])
-def test_workstation_embeds_for_itself(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, obstacle: str
+def test_workstation_embeds_for_itself_if_the_source_fails(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def scenario() -> None:
         async with tutor_cluster(tmp_path, SOURCE, WORKSTATION, pages=BOOK) as cluster:
-            if obstacle == "source fails":
-                fail = Mock(side_effect=PeerError("busy", "Busy"))
-                monkeypatch.setattr(cluster.node(SOURCE).tutoring, "activate", fail)
-            else:
-                cluster.node(WORKSTATION).storage.db.execute("UPDATE school_settings SET rules_version = 2")
+            fail = Mock(side_effect=PeerError("busy", "Busy"))
+            monkeypatch.setattr(cluster.node(SOURCE).tutoring, "activate", fail)
             assert await count_fetched(cluster, monkeypatch) == 0
 
     run(scenario())

@@ -333,16 +333,6 @@ def test_fine_tuned_copy_of_the_original_is_never_replaced(
     assert not tutor.get_model(model.name, store).is_gguf
 
 
-@pytest.mark.usefixtures("model")
-def test_model_that_release_0_1_0_installed_keeps_its_name(mirror: Mirror, store: Path) -> None:
-    model_store.add_model(mirror.folder / PUBLISHED, store, name="smollm3-gguf")
-    assert tutor.get_model("smollm3-gguf", store).name == "smollm3-gguf"
-    inventory = model_setup.take_inventory(store)
-    assert inventory.active == inventory.models[0].name == "smollm3-gguf"
-    assert not inventory.models[0].problem
-    assert not mirror.seen
-
-
 def test_converted_model_is_offered_to_other_hosts_with_its_hash(model: QuantizedModel, store: Path) -> None:
     model_setup.install(model, store)
     folder = store / "models" / model.name

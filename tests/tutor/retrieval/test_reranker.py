@@ -123,9 +123,9 @@ def test_damaged_reranker_is_not_loaded_and_is_downloaded_again(mirror: Mirror) 
     assert find_reranker().folder == MULTILINGUAL.folder
 
 
-def test_computer_with_only_the_download_of_0_2_0_is_told_how_to_get_a_reranker(mirror: Mirror) -> None:
+def test_computer_without_a_reranker_is_told_how_to_get_one(mirror: Mirror) -> None:
     get_models(mirror)
-    MULTILINGUAL.folder.rename(MULTILINGUAL.folder.with_name("mmarco-onnx"))
+    MULTILINGUAL.folder.rename(MULTILINGUAL.folder.with_name("moved"))
     reranker, warning = rerankers.load_optional_reranker(prefer_addon=False)
     assert reranker is None
     assert "tutor get minilm" in str(warning)
