@@ -3,6 +3,8 @@
 The baseline commit is checked out in a git worktree. The current benchmark code drives both builds, falling
 back to the baseline's own if it is incompatible. A benchmark with a `NAME_turns.py` keeps both builds running
 and alternates many short turns, which resolves differences of a few per cent.
+
+Each build seeds its own school with its own product code, so the two need not share a data format.
 """
 
 import contextlib
@@ -219,7 +221,7 @@ def _compile(build: Path) -> None:
     for arguments in (
         ("-m", "compileall", "-q", "lms_desktop", "tests"),
         ("packaging/strings.py", "--compile"),
-        ("packaging/mathjax.py",),  # absent from 0.1.0
+        ("packaging/mathjax.py",),
     ):
         subprocess.run((sys.executable, *arguments), cwd=build, env=environment(build), check=False)
 

@@ -5,8 +5,8 @@
 - `seeded_s`: until seeding has finished, and any of the three nodes can be powered off.
 - `headless_s`: the whole headless lesson. `--quick` skips it.
 
-Release 0.1.0 opens no window by itself, so all of its first three figures are `seeded_s`. Each figure has a
-counterpart `NAME_cpu_s` with the CPU time of all processes, which depends less on the machine's load.
+Each figure has a counterpart `NAME_cpu_s` with the CPU time of all processes, which depends less on the
+machine's load.
 """
 
 import json

@@ -1,6 +1,6 @@
 """Runs the windowed demo as a teacher would, and prints the figures of `tests.bench.demo` as JSON.
 
-Its argument is the Unix time at which it was launched. It also runs on release 0.1.0.
+Its argument is the Unix time at which it was launched.
 """
 
 import asyncio
@@ -76,10 +76,7 @@ async def _timed_seed(school: DemoSchool, on_progress: Callable[[str], None]) ->
 
     (launcher,) = (widget for widget in QApplication.topLevelWidgets() if widget.objectName() == "launcher")
     try:
-        watchers = [_watch_gradebook(launcher)] if hasattr(launcher, "open_as") else []
-        await asyncio.gather(_seed_and_record(school, on_progress), *watchers)
-        _record("class")
-        _record("grades")
+        await asyncio.gather(_seed_and_record(school, on_progress), _watch_gradebook(launcher))
         print(json.dumps(_figures), flush=True)
     finally:
         QTimer.singleShot(0, launcher.close)

@@ -4,8 +4,6 @@
 - `returning_visit_cpu_s`: from opening the page again until it shows what is due, possibly as stored.
 - `fresh_visit_cpu_s`: in that visit, until the list has been read from the school.
 - `photos_mib`, `photos_peak_mib`: the resident memory that taking five 12-megapixel photos adds.
-
-`gateway_turns.py` also runs this file on release 0.1.0, so it imports only what that release has.
 """
 
 import asyncio
@@ -15,14 +13,13 @@ import statistics
 import tempfile
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Iterator, Mapping
-from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
 import psutil
 from PIL import Image
 from playwright.async_api import Page, expect
 
+from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.gateway.site import prepare_site
 from tests.e2e.lab import temporary_classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
@@ -30,9 +27,6 @@ from tests.web.chromium import open_phone, wait_until_cached
 
 PHOTOS = 5
 SAMPLE_INTERVAL_S = 0.05
-_HOME_ACCESS = "lms_desktop.client." + (
-    "home_access" if find_spec("lms_desktop.client.home_access") else "access"
-)
 
 
 def measure(quick: bool) -> Mapping[str, float]:
@@ -59,7 +53,6 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
 async def _steps(folder: Path, visits: int) -> AsyncGenerator[dict[str, float], None]:
     site = shutil.copytree(prepare_site(), folder / "site")  # another build would replace the original
     photos = [_write_photo(folder / str(number) / "image.jpg") for number in range(PHOTOS)]
-    offer_pairing = import_module(f"{_HOME_ACCESS}.pairing").offer_pairing
     async with temporary_classroom(folder) as classroom, open_phone(folder / "profile") as phone:
         with GatewayProcess(classroom.school.nodes[0].data, site) as gateway:
             await enable_gateway(classroom.admin, gateway.url)

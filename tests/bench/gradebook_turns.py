@@ -1,8 +1,4 @@
-"""Runs `gradebook` in short turns for `--against`. Each input line requests a turn, and gets a line of JSON.
-
-The measurement is here, not in `gradebook.py`, so that it also runs in a build that has no such benchmark.
-It must therefore import only what the baseline and its tests have.
-"""
+"""Runs `gradebook` in short turns for `--against`. Each input line requests a turn, answered in JSON."""
 
 import asyncio
 import json

@@ -31,15 +31,12 @@ from lms_desktop.protocol import tutor as protocol
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.tutor.retrieval.encoder import Encoder, load_encoder
 from lms_desktop.tutor.retrieval.reranker import load_reranker
+from lms_desktop.tutor.retrieval.vector_fetcher import VectorFetcher
+from lms_desktop.tutor.worker.indexer import IndexerThread
+from lms_desktop.tutor.worker.retrieval import RetrievalThread
 from lms_desktop.wire import encode
 from tests.support.course_exports import read_source
 from tests.tutor.courses import make_question
-
-try:
-    from lms_desktop.tutor.worker.indexer import IndexerThread
-    from lms_desktop.tutor.worker.retrieval import RetrievalThread
-except ImportError:  # 0.2.0
-    from lms_desktop.tutor.worker import IndexerThread, RetrievalThread  # type: ignore[attr-defined,no-redef]
 
 COURSE = make_question("").course
 QUICK_PAGES = 20
@@ -65,9 +62,7 @@ def measure(quick: bool, folder: Path | None = None) -> Mapping[str, float]:
         with closing(IndexerThread(Path(scratch, "first"), encoder, reports.put, reranker=reranker)) as first:
             first.start()
             metrics |= _first_computer(first, reports, pages)
-            metrics["second_computer_s"] = metrics["first_computer_s"]
-            if hasattr(protocol, "FetchVectors"):
-                metrics |= _second_computer(Path(scratch, "second"), encoder, first, reports.get, pages)
+            metrics |= _second_computer(Path(scratch, "second"), encoder, first, reports.get, pages)
             metrics["second_course_s"] = _index(first, reports, COURSE + 1, pages)
             edited = replace(pages[0], text=pages[0].text + "\n\nThis sentence was added later.")
             metrics["edit_s"] = _index(first, reports, COURSE, [edited, *pages[1:]])
@@ -145,8 +140,6 @@ def _second_computer(
     receive: Callable[[], Any],
     pages: Sequence[Document],
 ) -> dict[str, float]:
-    from lms_desktop.tutor.retrieval.vector_fetcher import VectorFetcher  # absent from 0.2.0
-
     sizes = []
 
     def relay(request: protocol.FetchVectors) -> None:

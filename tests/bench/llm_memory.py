@@ -1,9 +1,7 @@
 """The peak memory of README's `demo --model smollm3`, from an empty model cache to the tutor's answer. Linux.
 
 It downloads 6.2 GB (`HF_ENDPOINT` selects a mirror), or a tenth of that with `--quick`, which uses the
-smallest model. Use an environment without torch, as README's command creates it. Release 0.1.0 needs torch:
-
-    python -m tests.bench llm_memory --against 43ee79cd --against-python WITH_TORCH/bin/python --pairs 1
+smallest model. Use an environment without torch, as README's command creates it.
 
 `peak_mb` is the largest sampled sum of the proportional set sizes of the demo and all its subprocesses.
 `peak_anonymous_mb` leaves out mapped files, which the kernel can evict. `generated` is 1 if the model's

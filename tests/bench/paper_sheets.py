@@ -3,7 +3,7 @@
 The marked pages pass through CUPS's `pdftopdf` filter, which fits them to the printable area, and are
 rendered by Poppler. Install `cups-filters-core-drivers`, `poppler-utils` and `sane-utils`.
 
-The sheets are printed with `lms-desktop paper print --answer-sheet`, which earlier builds also have.
+The sheets are printed with `lms-desktop paper print --answer-sheet`.
 """
 
 import io

@@ -1,7 +1,4 @@
-"""Run a real node process with settings that only tests need. `node_command` builds its command line.
-
-Benchmarks also run this module with release 0.1.0, so it imports by name only what that release has.
-"""
+"""Run a real node process with settings that only tests need. `node_command` builds its command line."""
 
 import mmap
 import os

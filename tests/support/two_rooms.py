@@ -1,7 +1,4 @@
-"""A school of real nodes in an office and a classroom, whose links a test can shape.
-
-The `links` benchmark also runs this module with release 0.1.0, so it imports only what that release has.
-"""
+"""A school of real nodes in an office and a classroom, whose links a test can shape."""
 
 import asyncio
 import contextlib

@@ -61,8 +61,7 @@ from tests.support.course_items import add_material
 
 CLASSES = 6
 DUE_AFTER_MS = 60_000
-SNAPSHOT_INTERVAL = 2_000
-"""Repeated here so that a baseline without snapshots gets a log of the same length."""
+SNAPSHOT_INTERVAL = Timeouts().snapshot_interval_entries
 
 
 class YearSize(NamedTuple):
@@ -187,11 +186,9 @@ class YearBuilder:
         while (missing := snapshot + SNAPSHOT_INTERVAL // 2 - index) > 0:
             commands = [self._submission(*next(students)) for _ in range(min(missing, 100))]
             index = await commit(self._leader.link, self._folder, commands)
-        if interval := getattr(Timeouts(), "snapshot_interval_entries", None):
-            assert interval == SNAPSHOT_INTERVAL
-            async with asyncio.timeout(TIMEOUT_S):
-                while not any(self._leader.data.glob(f"snapshots/*{snapshot}.snapshot")):  # noqa: ASYNC110
-                    await asyncio.sleep(0.2)
+        async with asyncio.timeout(TIMEOUT_S):
+            while not any(self._leader.data.glob(f"snapshots/*{snapshot}.snapshot")):  # noqa: ASYNC110
+                await asyncio.sleep(0.2)
 
     async def _add_person(self, username: str) -> None:
         person = NewPerson(

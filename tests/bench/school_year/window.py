@@ -83,7 +83,7 @@ class MeasuredWindow:
     @property
     def _page(self) -> Page:
         assert self._shell.page is not None
-        return getattr(self._shell.page, "innermost", self._shell.page)  # older builds have one page
+        return self._shell.page.innermost
 
     def _cpu_ms(self) -> float:
         return 1000 * time.process_time() + cpu_ms(self._guest_pid)
