@@ -54,7 +54,7 @@ pytest.register_assert_rewrite(
     "tests.support.numeric_questions",
     "tests.support.shell",
     "tests.upgrade.golden.opening",
-    "tests.upgrade.updated_school",
+    "tests.upgrade.installed",
 )
 
 DEFAULT_SEED = 1

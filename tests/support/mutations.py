@@ -17,7 +17,7 @@ def read_module(module: str) -> str:
 def run_with_fault(folder: Path, module: str, old: str, new: str, *arguments: str) -> str:
     """Copy the project to `folder`, replace the first `old` in `module`, and return pytest's output."""
     for name in ("lms_desktop", "tests", "resources", "packaging"):
-        shutil.copytree(ROOT / name, folder / name)
+        shutil.copytree(ROOT / name, folder / name, dirs_exist_ok=True)
     shutil.copy(ROOT / "pyproject.toml", folder)
     (folder / "lms_desktop" / module).write_text(read_module(module).replace(old, new, 1), "utf-8")
     result = subprocess.run(

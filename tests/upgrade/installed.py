@@ -3,39 +3,62 @@
 The school has one node, whose data folder is a link to that of the installed service.
 """
 
-import asyncio
+from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 from lms_desktop import __version__
+from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoSchool
-from tests.upgrade.golden.release import GoldenSchool
+from tests.e2e.lab import create_classroom, submit_file
+from tests.upgrade.golden.release import GoldenSchool, observe
+from tests.upgrade.golden.story import Story
 from tests.upgrade.lab import wait_until_in_step
-from tests.upgrade.new_features import Sequel
-from tests.upgrade.old_app import App
-from tests.upgrade.previous_release import PREVIOUS_VERSION, check_out, open_old_app
-from tests.upgrade.updated_school import assert_sees, enter, wait_for_current_rules
+from tests.upgrade.previous_release import PREVIOUS_VERSION
+
+
+class _Service(DemoNode):
+    """A client of a node that something else runs."""
+
+    @property
+    def is_alive(self) -> bool:
+        return True
+
+
+class _ServiceStory(Story):
+    """The golden story without the steps that stop the node, and without those that need their epochs."""
+
+    async def _recover_with_kit(self) -> None: ...
+    async def _recover_from_disaster(self) -> None: ...
+    async def _manage_school(self) -> None: ...
+    async def _manage_computers(self) -> None: ...
 
 
 async def fill_school(school: DemoSchool) -> GoldenSchool:
-    """Play the previous release's golden story with its client. Signed files go to `documents`."""
+    """Play the golden story on the previous release's running node. Signed files go to `documents`."""
     (node,) = school.nodes
-    release = await asyncio.to_thread(check_out, school.folder / "previous")
     assert (await node.link.hello()).version == PREVIOUS_VERSION
-    with open_old_app(release) as app:
-        school.people, golden = await app.call(App.fill_installed_school, node.folder)
+    with (
+        closing(_Service(node.name, node.folder, 0, 0, ())) as service,
+        patch.object(school, "nodes", (service,)),
+    ):
+        story = _ServiceStory(await create_classroom(school, students=3), school.folder / "documents")
+        await story.first_term()
+        await story.second_term()
+    passphrases = {person.username: person.passphrase for person in school.people}
+    golden = GoldenSchool(0, passphrases, "", story.phone.secret, story.ids)
+    golden.seen = await observe(node, golden)
     return golden
 
 
 async def assert_school_is_updated(school: DemoSchool, golden: GoldenSchool) -> None:
-    """Check that everyone sees the same as before, and that a new feature works on an old course."""
+    """Check that everyone sees the same as before, and that an old course accepts new work."""
     (node,) = school.nodes
     await wait_until_in_step([node])
     assert (await node.link.hello()).version == __version__
-    await assert_sees(node, golden, golden.seen)
-    room = await enter(school, golden)
-    await wait_for_current_rules(room)
-    sequel = await Sequel.open(room, golden)
-    await sequel.grade_before_first_sign_in()
+    assert await observe(node, golden) == golden.seen
+    student = await golden.sign_in(node, "mia")
+    await submit_file(student, golden.ids["unsent"], school.folder / "documents" / "receipt.pdf")
     await wait_until_in_step([node])
 
 

@@ -19,13 +19,16 @@ from lms_desktop.client.errors import CommandRejectedError, FeatureUnavailableEr
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.school.deadlines import DAY
-from tests.support.exams import open_exam
+from tests.support.exam_attempts import essay
+from tests.support.exams import open_exam, write_essay
 from tests.support.fast_kdf import derive_quickly, use_kdf
-from tests.upgrade.formats import describe_formats, incompatibilities
 
 
 class Desk(NamedTuple):
@@ -128,9 +131,23 @@ async def send_without_asking(desk: Desk) -> list[int]:
     return codes
 
 
-async def list_incompatibilities(released: dict[str, str], rules_version: int) -> list[str]:
-    """Compare this release's formats with those of the previous one."""
-    return incompatibilities(released, rules_version, describe_formats())
+async def compare_with(frozen: Path) -> str:
+    """Describe how this release is incompatible with a frozen one, or return ""."""
+    from tests.upgrade.freeze import find_changes  # It is slow to import.
+
+    return find_changes(frozen)
+
+
+async def finish_exam(folder: Path, passphrase: str, exam: int) -> str:
+    """Resume Yusuf's attempt on the computer with this folder, add a word, submit and return the essay."""
+    with closing(DemoNode(folder.name, folder, 0, 0, ())) as computer:
+        student = await signin.sign_in(
+            computer.link, username="yusuf", passphrase=passphrase, user_data=computer.user_data
+        )
+        attempt = await resume_attempt(student, exam)
+        write_essay(attempt, essay(attempt) + "updated")
+        await wait_for_submission(student, item=await attempt.submit())
+        return essay(attempt)
 
 
 async def read_totals(desk: Desk) -> list[int | None]:

@@ -58,7 +58,7 @@ def add_field(file: str, record: str, name: str) -> Edit:
         end = max(field.end_lineno or 0 for field in node.body if isinstance(field, ast.AnnAssign))
         lines = source.splitlines(keepends=True)
         lines.insert(end, f"    {name}: Annotated[int, Meta(ge=0, le=10_000), Since({NEXT_RULES})] = 0\n")
-        lines.insert(node.lineno - 1, "from lms_desktop.wire import Since\n")
+        lines.insert(node.lineno - 1, "from lms_desktop.wire import Annotated, Meta, Since\n")
         return "".join(lines)
 
     return Edit(file, apply)

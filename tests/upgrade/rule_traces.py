@@ -127,8 +127,8 @@ def _apply(db: sqlite3.Connection, branch: _Branch, cluster_id: bytes) -> Result
     return Result(result.code, encode(result.effects), late.code, encode(late.effects), _erased_form(step))
 
 
-def record_trace() -> Trace:
-    """Run the tests of `school` in this process, and return what they applied with this build's results."""
+def record_trace(tests: Path) -> Trace:
+    """Run some tests of `school` in this process, and return what they applied with this build's results."""
     root: _Tree = {}
     apply, start_epoch = World.apply, World.start_epoch
 
@@ -151,9 +151,7 @@ def record_trace() -> Trace:
         add(world, NEW_EPOCH, msgspec.msgpack.encode(row), world.index, world.now)
 
     with patch.multiple(World, apply=record_command, start_epoch=record_epoch):
-        if pytest.main(
-            ["-q", str(SCHOOL_TESTS), *(f"--ignore={SCHOOL_TESTS / name}" for name in UNRECORDED)]
-        ):
+        if pytest.main(["-q", str(tests), *(f"--ignore={SCHOOL_TESTS / name}" for name in UNRECORDED)]):
             raise SystemExit("Fix the tests first.")
     steps = list(_flatten(root))
     return list(zip(steps, replay(steps), strict=True))

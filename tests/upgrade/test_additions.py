@@ -18,7 +18,7 @@ from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.records import RECORD_TYPES, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.schema import Command, Erasable, without_content
-from lms_desktop.wire import Record, Since, decode, encode, required_version, values_since
+from lms_desktop.wire import Record, Since, at_version, decode, encode, required_version, values_since
 from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.school.world import ADMIN, Classroom, World, fake_encrypted_item, initial_world
 from tests.school.world import NEXT_RULES_VERSION as NEXT
@@ -100,6 +100,12 @@ def test_both_builds_reject_an_added_field_that_spells_out_its_default() -> None
     world, body = initial_world().copy(), encode([[(1, ("circle", 0, ""))]])
     assert decode(Draw, body) == UNCHANGED
     assert outcome(world, OldDraw, body) == outcome(world, Draw, body) == Outcome.INVALID
+
+
+def test_added_field_is_left_out_for_a_school_on_earlier_rules() -> None:
+    labelled = Draw(((1, Circle(label="a")),))
+    assert at_version(labelled, NEXT - 1) == UNCHANGED
+    assert at_version(labelled, NEXT) == labelled
 
 
 def test_added_field_is_erased() -> None:

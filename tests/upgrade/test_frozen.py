@@ -1,35 +1,38 @@
-"""Released formats and rules change only by versioned additions. CONTRIBUTING.md has the recipes."""
+"""Released formats and rules change only by versioned additions. CONTRIBUTING.md has the recipes.
+
+The comparisons with each release are skipped until one is frozen. The other tests freeze this build instead.
+"""
 
 import json
 from enum import IntEnum
 from pathlib import Path
 from typing import Annotated, Any
+from unittest.mock import patch
 
 import pytest
 from msgspec import Meta, defstruct
 
 from lms_desktop import wire
-from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.school import limits
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Erasable
 from lms_desktop.wire import Record, Since, values_since
+from tests.support.async_tests import async_test
+from tests.upgrade import new_app
 from tests.upgrade.formats import IN_MEMORY_ROWS, Description, Fact, describe_formats, incompatibilities
 from tests.upgrade.freeze import (
     FORMATS_FILE,
-    FROZEN,
     RULES_FILE,
-    VECTORS_FILE,
     changed_formats,
-    changed_vectors,
     freeze,
+    freeze_in_subprocess,
     frozen_releases,
 )
-from tests.upgrade.rule_traces import changed_rule, load_trace
-from tests.upgrade.vector_inputs import vector_inputs
-from tests.upgrade.vectors import Answer, changed_results, dump_vectors, load_corrections, load_vectors
+from tests.upgrade.next_release import UNVERSIONED_RULE, Release
+from tests.upgrade.rule_traces import SCHOOL_TESTS, changed_rule, load_trace
+from tests.upgrade.vectors import Answer
 
 each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda path: path.name)
 
@@ -41,41 +44,16 @@ def test_formats_have_only_versioned_additions(release: Path) -> None:
 
 
 @each_release
-def test_draws_scores_and_totals_keep_their_results(release: Path) -> None:
-    changes = changed_vectors(release)
-    assert not changes, "\n".join(changes)
-
-
-def test_each_correction_changes_a_frozen_score() -> None:
-    corrections = load_corrections()
-    corrected = {
-        vector.name
-        for release in frozen_releases()
-        for vector in load_vectors(release / VECTORS_FILE)
-        if isinstance(vector.inputs, Answer) and corrections.get(vector.name, vector.result) != vector.result
-    }
-    assert corrected == corrections.keys()
-
-
-def test_next_release_freezes_scores_for_every_question_type(tmp_path: Path) -> None:
-    path = tmp_path / VECTORS_FILE
-    path.write_bytes(dump_vectors(vector_inputs()))
-    vectors = load_vectors(path)
-    assert not changed_results(vectors, load_corrections())
-    kinds = {vector.inputs.item.body.kind() for vector in vectors if isinstance(vector.inputs, Answer)}
-    assert kinds == BODY_TYPES.keys()
-
-
-@each_release
 def test_rules_keep_their_outcomes_and_effects(release: Path) -> None:
     assert not changed_rule(load_trace(release / RULES_FILE))
 
 
-@each_release
-def test_trace_accepts_and_rejects_every_command(release: Path) -> None:
-    facts = json.loads((release / FORMATS_FILE).read_bytes())["facts"]
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_trace_accepts_and_rejects_every_command(frozen_build: Path) -> None:
+    facts = json.loads((frozen_build / FORMATS_FILE).read_bytes())["facts"]
     kinds = {int(name.split()[1]) for name in facts if name.startswith("command ")}
-    seen = {(step.kind, not result.outcome) for step, result in load_trace(release / RULES_FILE)}
+    seen = {(step.kind, not result.outcome) for step, result in load_trace(frozen_build / RULES_FILE)}
     assert {(kind, accepted) for kind in kinds for accepted in (True, False)} - seen == set()
 
 
@@ -91,17 +69,24 @@ def test_no_format_contains_an_in_memory_row() -> None:
     assert [row for row in IN_MEMORY_ROWS if any(row in text for text in texts)] == []
 
 
-def test_release_cannot_be_frozen_again() -> None:
-    assert FROZEN / "0.1.0" in frozen_releases()
+@async_test
+async def test_freeze_admits_the_next_release_but_no_unversioned_change(
+    release: Release, tmp_path: Path
+) -> None:
+    frozen = freeze_in_subprocess(tmp_path / "frozen" / "1.0.0", SCHOOL_TESTS / "courses" / "test_courses.py")
+    assert await release.call(new_app.compare_with, frozen) == ""
+    faulty = Release.build(tmp_path / "faulty", [UNVERSIONED_RULE])
+    assert (await faulty.call(new_app.compare_with, frozen)).startswith("AssignmentPublish")
+
     with pytest.raises(SystemExit, match="already frozen"):
-        freeze(FROZEN / "0.1.0")
-
-
-def test_incompatible_build_cannot_be_frozen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "MAX_DRAFTS", limits.MAX_DRAFTS + 1)
-    with pytest.raises(SystemExit, match="MAX_DRAFTS"):
-        freeze(tmp_path / "9.0.0")
-    assert not any(tmp_path.iterdir())
+        freeze(frozen)
+    with (
+        patch.object(limits, "MAX_DRAFTS", limits.MAX_DRAFTS + 1),
+        patch.object(Answer, "compute", return_value=-1),
+        pytest.raises(SystemExit, match=r"(?s)MAX_DRAFTS.* = -1"),
+    ):
+        freeze(frozen.with_name("2.0.0"))
+    assert frozen_releases(frozen.parent) == [frozen]
 
 
 def record(name: str, *fields: Any, since: int = 1, tag: str | None = None) -> Any:

@@ -1,4 +1,4 @@
-"""This build opens, replays and restores the golden school of every release.
+"""This build opens, replays and restores the golden school of every release, and the one that it would write.
 
 Clocks are set relative to when a school was written, so the results do not depend on today's date.
 """
@@ -12,9 +12,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.cli import verify
-from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.courses.years import load_years
-from lms_desktop.client.gradebook.year_setup import confirm_years, preview_years
 from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.submit import open_own_submission
@@ -24,9 +21,7 @@ from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.outbox.orphan_reader import read_orphans, read_submissions
 from lms_desktop.node.transport.cluster_file import load_cluster_info
-from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.gradebook.calendar import CalendarSave
 from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
@@ -43,10 +38,7 @@ from tests.upgrade.golden.release import (
     observe,
 )
 from tests.upgrade.golden.writer import write_golden_school
-
-every_release = pytest.mark.parametrize(
-    "release", sorted(RELEASES.glob("[0-9]*")), ids=lambda path: path.name
-)
+from tests.upgrade.next_release import Release
 
 
 async def assert_unchanged(node: DemoNode, golden: GoldenSchool) -> None:
@@ -62,9 +54,9 @@ async def assert_unchanged(node: DemoNode, golden: GoldenSchool) -> None:
     assert not list(node.folder.rglob("*.damaged*"))
 
 
-async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
+async def assert_opens(release: Path, folder: Path, days_later: int, program: Release | None = None) -> None:
     golden = unpack(release, folder)
-    with another_computer(folder, golden.written_ms + days_later * DAY) as node:
+    with another_computer(folder, golden.written_ms + days_later * DAY, program) as node:
         await node.wait_until_ready()
         student = await golden.sign_in(node, "mia")
         (version,) = await eventually(
@@ -85,32 +77,22 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
             await assert_exports(node, golden, folder)
 
 
-@every_release
-@pytest.mark.real_kdf
-@pytest.mark.parametrize("days_later", [1, 3653])
-def test_school_opens_on_another_computer(release: Path, days_later: int, tmp_path: Path) -> None:
-    asyncio.run(assert_opens(release, tmp_path / "École #2", days_later))
-
-
-@every_release
-@pytest.mark.real_kdf
-def test_backup_restores_ten_years_later(release: Path, tmp_path: Path) -> None:
+def assert_backup_restores_ten_years_later(release: Path, folder: Path) -> None:
     async def restore(node: DemoNode) -> None:
         await node.wait_until_ready()
-        await restore_latest(node, tmp_path / "backup", golden.recovery_key, golden.passphrases["ines"])
+        await restore_latest(node, folder / "backup", golden.recovery_key, golden.passphrases["ines"])
         await assert_unchanged(node, golden)
 
-    golden = unpack(release, tmp_path)
-    shutil.rmtree(tmp_path / "A" / "machine")
-    with another_computer(tmp_path, golden.written_ms + 3653 * DAY) as node:
+    golden = unpack(release, folder)
+    shutil.rmtree(folder / "A" / "machine")
+    with another_computer(folder, golden.written_ms + 3653 * DAY) as node:
         asyncio.run(restore(node))
 
 
-@every_release
-def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_path: Path) -> None:
+def assert_replay_reproduces_the_tables_and_covers_the_release(release: Path, folder: Path) -> None:
     """The state digest does not cover table contents, so compare every column that both releases have."""
-    golden, data = unpack(release, tmp_path), tmp_path / "A" / "machine"
-    original = shutil.copy(data / "ledger.db", tmp_path)
+    golden, data = unpack(release, folder), folder / "A" / "machine"
+    original = shutil.copy(data / "ledger.db", folder)
     for path in data.rglob("ledger.db"):  # Also the archived one, which has the orphans.
         with closing(sqlite3.connect(path)) as db:
             db.execute("DROP TABLE school_assignments")
@@ -118,10 +100,6 @@ def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_
         closing(asyncio.run(upgrade.open_storage(data, 2000, lambda _: None))) as storage,
         closing(sqlite3.connect(original)) as old,
     ):
-        # 0.1.0 kept a second copy of each exchange. `assert_unchanged` reads them from the log.
-        old.execute(
-            "UPDATE school_items SET ciphertext = x'' WHERE type = 'exchange' AND ciphertext <> x'00'"
-        )
         for table in set(tables.table_names(old)) & set(tables.table_names(storage.db)):
             before, after = (
                 {name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))}
@@ -132,48 +110,34 @@ def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_
                 table
             )
         assert not find_uncovered(storage, golden)
-    asyncio.run(upgrade.update_archives(data, lambda _: None))
     cluster = load_cluster_info(data)
     assert cluster is not None
+    read_submissions(
+        data, cluster
+    )  # If this raised before the update, the node would stop collecting orphans.
+    asyncio.run(upgrade.update_archives(data, lambda _: None))
     assert read_orphans(data, cluster)
-
-
-@every_release
-def test_archived_submissions_are_read_once_the_archive_is_updated(release: Path, tmp_path: Path) -> None:
-    """Until then, reading them must not raise, or the node would stop collecting orphans."""
-    unpack(release, tmp_path)
-    data = tmp_path / "A" / "machine"
-    cluster = load_cluster_info(data)
-    assert cluster is not None
-    read_submissions(data, cluster)
-    asyncio.run(upgrade.update_archives(data, lambda _: None))
     assert read_submissions(data, cluster)
 
 
-def test_this_build_writes_a_small_complete_golden_school(tmp_path: Path) -> None:
-    asyncio.run(write_golden_school(tmp_path / "release"))
-    assert (tmp_path / "release" / ARCHIVE_FILE).stat().st_size < 3 << 20
-    asyncio.run(assert_opens(tmp_path / "release", tmp_path / "school", 1))
+def assert_usable(school: Path, folder: Path, next_release: Release) -> None:
+    asyncio.run(assert_opens(school, folder / "École #2", 1))
+    asyncio.run(assert_opens(school, folder / "updated", 3653, next_release))
+    assert_backup_restores_ten_years_later(school, folder / "restored")
+    assert_replay_reproduces_the_tables_and_covers_the_release(school, folder / "replayed")
 
 
 @pytest.mark.real_kdf
-def test_confirming_school_years_changes_nothing_that_users_see(tmp_path: Path) -> None:
-    async def confirm(node: DemoNode) -> None:
-        await node.wait_until_ready()
-        await wait_for_voters((node,))
-        admin = await golden.sign_in(node, "ines")
+@pytest.mark.parametrize("school", sorted(RELEASES.glob("[0-9]*")), ids=lambda path: path.name)
+def test_released_school_opens_restores_and_replays(school: Path, release: Release, tmp_path: Path) -> None:
+    assert_usable(school, tmp_path, release)
 
-        async def has_new_rules() -> bool:
-            await admin.refresh_settings()
-            return admin.supports(CalendarSave)
 
-        await eventually(has_new_rules)
-        await confirm_years(admin, await preview_years(admin))
-        (year,) = await load_years(admin)
-        assert {row.years for row in await list_courses(admin)} == {(year.id,)}
-        assert {row.year for row in await admin.query(list_cohorts)} <= {year.id}
-        await assert_unchanged(node, golden)
-
-    golden = unpack(RELEASES / "0.2.0", tmp_path)
-    with another_computer(tmp_path, golden.written_ms + DAY) as node:
-        asyncio.run(confirm(node))
+@pytest.mark.timeout(900)
+def test_this_build_writes_a_small_school_that_opens_restores_and_replays(
+    release: Release, tmp_path: Path
+) -> None:
+    school = tmp_path / "golden"
+    asyncio.run(write_golden_school(school))
+    assert (school / ARCHIVE_FILE).stat().st_size < 3 << 20
+    assert_usable(school, tmp_path, release)

@@ -1,14 +1,16 @@
 """Each of these faults, applied to a copy of the source, must fail the test that is named beside it."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
-from tests.support.mutations import read_module, run_with_fault
+from tests.support.mutations import ROOT, read_module, run_with_fault
+from tests.upgrade.freeze import FROZEN
 
 FORMATS = "upgrade/test_frozen.py::test_formats_have_only_versioned_additions"
 RULES = "upgrade/test_frozen.py::test_rules_keep_their_outcomes_and_effects"
-VECTORS = "upgrade/test_frozen.py::test_draws_scores_and_totals_keep_their_results"
+VECTORS = "upgrade/test_vectors.py::test_draws_scores_and_totals_keep_their_results"
 LATENESS = "school/deadlines.py", "client/gradebook/test_gradebook.py"
 MATCHING = "assessment/types/matching.py", "assessment/test_attempt_scores.py"
 WRITERS = "school/records.py", "school/test_records.py"
@@ -197,5 +199,11 @@ def test_every_fault_matches_its_source() -> None:
 @pytest.mark.slow
 @pytest.mark.real_subprocesses
 @pytest.mark.parametrize(("module", "test", "old", "new"), FAULTS.values(), ids=list(FAULTS))
-def test_fault_is_detected(tmp_path: Path, module: str, test: str, old: str, new: str) -> None:
+@pytest.mark.timeout(1800)
+def test_fault_is_detected(
+    request: pytest.FixtureRequest, tmp_path: Path, module: str, test: str, old: str, new: str
+) -> None:
+    if test in (FORMATS, RULES):
+        frozen = request.getfixturevalue("frozen_build")
+        shutil.copytree(frozen, tmp_path / FROZEN.relative_to(ROOT) / frozen.name)
     assert "1 failed" in run_with_fault(tmp_path, module, old, new, f"tests/{test}")

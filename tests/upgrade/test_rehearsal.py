@@ -26,6 +26,7 @@ from lms_desktop.school.quizzes.quizzes import list_attempts
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e import lab
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
+from tests.support.async_tests import async_test
 from tests.support.exam_attempts import essay, texts
 from tests.support.exams import open_exam, write_essay
 from tests.support.gradebook import percents
@@ -169,20 +170,49 @@ def test_update_all_at_once_during_an_exam(room: Classroom, release: Release) ->
     asyncio.run(run())
 
 
-def test_new_features_start_by_themselves_after_the_last_update(room: Classroom, release: Release) -> None:
-    a, b, c = room.school.nodes
+@async_test
+async def test_rolling_update_during_an_exam(room: Classroom, release: Release) -> None:
+    """Mia stays in the old app on the last computer. Yusuf opens the new app once his is updated."""
+    nodes = room.school.nodes
+    first, second, last = nodes
+    exam = await open_exam(room.instructor, room.course, room.students)
+    await wait_until_in_step(nodes)
+    mia = room.students[0]
+    hers = await start_attempt(mia, exam.assignment)
+    his = await start_attempt(await sign_in(room.school, "yusuf", first), exam.assignment)
 
-    async def run() -> None:
-        await release.install(a, b)
-        await wait_until_held_back_by(room.students[0], "C")
+    writes = Writes(room, nodes)
+    async with typing_into(hers), writes.running(interval_s=0.5):
+        async with typing_into(his):
+            await release.install(first)
+            await writes.wait_for_progress()
+        finished = await release.call(
+            new_app.finish_exam, first.folder, room.passphrase("yusuf"), exam.assignment
+        )
+        assert finished == essay(his) + "updated"
+
+        await release.install(second)
+        await writes.wait_for_progress()
+        await wait_until_held_back_by(mia, "C")
+        with pytest.raises(NodeRequestError, match="storage computers first"):
+            await upgrade_rules_version(room.admin)
         codes = await release.call(new_app.send_without_asking, instructor_desk(room))
         assert codes == [Outcome.INVALID, Outcome.UNKNOWN_KIND, Outcome.UNKNOWN_KIND]
-        await wait_until_in_step((a, b, c))
-        await release.install(c)
-        await wait_for_new_rules(room.admin)
-        await wait_until_in_step((a, b, c))
+        await wait_until_in_step(nodes)
 
-    asyncio.run(run())
+        await release.install(last)
+        await wait_for_new_rules(room.admin)
+        await writes.wait_for_progress()
+
+    await wait_for_submission(mia, item=await hers.submit())
+    await wait_until_in_step(nodes)
+    histories = await load_attempt_histories(room.instructor, exam)
+    assert sorted(map(texts, histories)) == sorted([[essay(hers)], [finished]])
+    assert [await writes.count_lost(node) for node in nodes] == [0, 0, 0]
+    assert await percents(room) == [TOTAL, None]
+    written = await release.call(new_app.use_new_features, instructor_desk(room, last))
+    assert written.keys() == new_app.FEATURES.keys()
+    await wait_until_in_step(nodes)
 
 
 def test_outdated_voters_still_form_a_quorum_and_catch_up(room: Classroom, release: Release) -> None:

@@ -1,6 +1,6 @@
 """An update changes no saved score or total until staff accept a preview.
 
-The school is the one that `rescoring/write.py` wrote with 0.1.0. This build scores three of its attempts
+The school is that of `rescored_school.py`. This build scores three of its attempts
 differently: Mia's, Yusuf's first, which did not count, and Zofia's, whose total stays the same.
 """
 
@@ -8,7 +8,6 @@ import asyncio
 import dataclasses
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from types import ModuleType
 from typing import Any
 from unittest.mock import patch
@@ -32,13 +31,10 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import wait_for_voters
-from lms_desktop.school.deadlines import HOUR
 from tests.support.polling import eventually
-from tests.upgrade.golden.opening import another_computer, unpack
+from tests.support.templates import Templates
 from tests.upgrade.golden.release import GoldenSchool
-from tests.upgrade.rescoring.write import gradebook_points, take_quiz
-
-pytestmark = pytest.mark.real_kdf
+from tests.upgrade.rescored_school import SCHOOL, gradebook_points, take_quiz
 
 SAVED = {"mia": [100, 100, 0, 50], "yusuf": [100, 0, 0, 50], "zofia": [100, 100, 0, 0]}
 
@@ -94,10 +90,9 @@ class OldSchool:
 
 
 @pytest.fixture
-def old(tmp_path: Path) -> Iterator[tuple[DemoNode, GoldenSchool]]:
-    golden = unpack(Path(__file__).with_name("rescoring") / "0.1.0", tmp_path)
-    with another_computer(tmp_path, golden.written_ms + HOUR) as node:
-        yield node, golden
+def old(templates: Templates) -> Iterator[tuple[DemoNode, GoldenSchool]]:
+    with templates.copy(SCHOOL) as (school, golden):
+        yield school.nodes[0], golden
 
 
 def count_kept(results: QuizResults) -> int:

@@ -16,24 +16,25 @@ from lms_desktop.demo.school import DemoSchool
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom, create_classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.launcher import node_command
+from tests.support.async_tests import async_test
 from tests.support.backups import back_up, restore_latest
 from tests.support.gradebook import percents
+from tests.support.guest_machines import wipe
 from tests.support.templates import Templates
 from tests.upgrade import new_app
-from tests.upgrade.formats import describe_formats
 from tests.upgrade.lab import (
     TOTAL,
     add_computer,
     grade_late_work,
     instructor_desk,
     wait_for_new_rules,
+    wait_until_held_back_by,
     wait_until_in_step,
     wait_until_outdated,
 )
 from tests.upgrade.next_release import (
     FIELD,
     INDEX,
-    NEXT_RULES,
     NEXT_VERSION,
     RULES,
     UNVERSIONED_RULE,
@@ -67,11 +68,6 @@ def spare(tmp_path: Path) -> Iterator[DemoNode]:
 async def restore(room: Classroom, node: DemoNode) -> None:
     key = read_recovery_key(room.school.folder / "recovery-kit.pdf")
     await restore_latest(node, room.school.folder / "share", key, room.passphrase("ines"))
-
-
-def test_next_release_passes_the_format_freeze(release: Release) -> None:
-    released = {name: fact.text for name, fact in describe_formats().items()}
-    assert asyncio.run(release.call(new_app.list_incompatibilities, released, NEXT_RULES - 1)) == []
 
 
 def test_next_release_opens_the_school_and_restores_its_backup(
@@ -145,6 +141,22 @@ def test_previous_release_refuses_newer_data_and_backups_and_names_the_next_one(
         assert await percents(room) == [TOTAL]
 
     asyncio.run(run())
+
+
+@async_test
+async def test_old_guest_image_still_boots_while_it_holds_the_school_back(
+    room: Classroom, release: Release
+) -> None:
+    (node,) = room.school.nodes
+    guest = await add_computer(room, "G", guest=True)
+    await wait_until_in_step((node, guest))
+    await release.install(node)
+    await wait_until_held_back_by(room.admin, "Library", "G")
+    guest.kill()
+    wipe(guest)
+    await guest.restart()
+    await wait_until_in_step((node, guest))
+    assert await percents(room, await sign_in(room.school, "mia", guest)) == [TOTAL]
 
 
 def test_old_guest_applies_nothing_after_a_snapshot_with_newer_rules(room: Classroom, tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from tests.node.launcher import node_command
 from tests.support.archives import export_archive
 from tests.upgrade.golden.release import ARCHIVE_FILE, EXPECTED_FILE, GoldenSchool
+from tests.upgrade.next_release import Release
 
 
 def unpack(release: Path, folder: Path) -> GoldenSchool:
@@ -22,10 +23,15 @@ def unpack(release: Path, folder: Path) -> GoldenSchool:
 
 
 @contextmanager
-def another_computer(folder: Path, now_ms: int) -> Iterator[DemoNode]:
-    """Start a node with other hardware, address and time zone, and set all clocks to `now_ms`."""
+def another_computer(folder: Path, now_ms: int, program: Release | None = None) -> Iterator[DemoNode]:
+    """Start a node with other hardware, address and time zone, and set all clocks to `now_ms`.
+
+    It runs `program`, or else this build.
+    """
     ahead_ms = now_ms - time.time_ns() // 1_000_000
     (node,) = create_demo_nodes(folder, ("A",), command=node_command(ahead_ms=ahead_ms, fake_hardware=True))
+    if program is not None:
+        node.command = program.module_command(*node.command[2:])
     if sys.platform != "darwin":  # macOS has only one loopback address by default
         node.host = "127.0.0.2"
     with closing(node), patch("time.time", lambda: time.time_ns() / 1e9 + ahead_ms / 1000):

@@ -82,9 +82,8 @@ async def observe(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
         await _course_content(staff, golden.ids)
         | await _graded_work(staff, student, golden.ids)
         | await _unfinished_work(student, golden.ids)
+        | await _class_records(staff, student, golden.ids)
     )
-    if "topic" in golden.ids:  # 0.1.0 has none of these.
-        seen |= await _rules_version_2(staff, student, golden.ids)
     for reader, session in {"staff": staff, "student": student}.items():
         book = await load_gradebook(session, course=golden.ids["course"])
         seen[f"totals for {reader}"] = {
@@ -135,7 +134,6 @@ async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]
             [
                 _hash(encode(record.content))
                 for key in ("course", "next course", "tutor group")
-                if key in ids
                 for record in await load_records(staff, kind, course=ids[key])
             ]
         )
@@ -152,12 +150,11 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
         },
         "quiz review": [response.points for response in review.responses],
     }
-    if "random quiz" in ids:  # 0.1.0 has none.
-        (attempt,) = (await QuizScorer(staff, ids["random quiz"]).load()).all_counted().values()
-        seen["random draw"] = [
-            [scored.prompt.text, list(scored.prompt.fields[0].order), scored.points]
-            for scored in attempt.responses
-        ]
+    (attempt,) = (await QuizScorer(staff, ids["random quiz"]).load()).all_counted().values()
+    seen["random draw"] = [
+        [scored.prompt.text, list(scored.prompt.fields[0].order), scored.points]
+        for scored in attempt.responses
+    ]
     for row in (await load_grading_list(staff, assignment=ids["essay"])).rows:
         seen[f"essays of {row.name}"] = [
             await _hash_files(await open_submission(staff, version=version)) for version in row.versions
@@ -170,7 +167,7 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
     return seen
 
 
-async def _rules_version_2(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
+async def _class_records(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
     register = await load_register(staff, course=ids["course"])
     (script,) = await load_records(student, Script, course=ids["course"], assignment=ids["paper quiz"])
     (granted,) = (await load_granted_time(staff, [ids["timed quiz"]], [student.person.number])).values()

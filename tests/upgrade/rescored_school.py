@@ -1,19 +1,15 @@
-"""Writes the school beside this file. Run it as a script, with a checkout of 0.1.0 as `PYTHONPATH`.
+"""A school whose quiz was scored by a made-up earlier release, which misread three answers.
 
 Each question of the quiz is worth 1 point, and late work loses 10% a day.
-
-Tests of the current build import this file too, so modules that it no longer has are imported in functions.
 """
 
-import asyncio
-import tempfile
-from contextlib import closing
-from pathlib import Path
+from unittest.mock import patch
 
-from lms_desktop import wire
+from msgspec.structs import replace
+
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
-from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.items import ItemReview, QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.algebraic import Algebraic
@@ -23,6 +19,9 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import publish_quiz
@@ -32,8 +31,8 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, HOUR
 from tests.e2e.lab import Classroom, create_classroom, submit_file
 from tests.support.quiz_items import answers
+from tests.support.templates import Template
 from tests.upgrade.golden.release import GoldenSchool
-from tests.upgrade.golden.writer import _pack
 
 QUESTIONS = (
     QuizItem("What is 2 + 3?", Numeric((NumericAnswer("5"),))),
@@ -41,6 +40,13 @@ QUESTIONS = (
     QuizItem("Write the formula of water.", ShortAnswer(answers(**{"H₂O": 100}))),
     QuizItem("Why are there seasons?", Essay()),
 )
+_MISREAD = {"5 millones": "5", "ln(x)": "ln(abs(x))", "H2O": "ice"}
+_review = QuizItem.review
+
+
+def _review_as_before(item: QuizItem, response: Response, points: int) -> ItemReview:
+    values = tuple(_MISREAD.get(value, value) for value in response.values)
+    return _review(item, replace(response, values=values), points)
 
 
 async def take_quiz(student: Session, quiz: int, *typed: str) -> None:
@@ -52,22 +58,18 @@ async def take_quiz(student: Session, quiz: int, *typed: str) -> None:
 
 
 async def _release(staff: Session, assignment: int) -> None:
-    from lms_desktop.client.grading import grades
-
-    await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+    await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
 
 
 async def _grade_late_homework(room: Classroom) -> None:
-    from lms_desktop.client.grading import grades
-
     staff = room.instructor
     content = Assignment("Homework", "", None, await staff.now_ms() - DAY - HOUR, staff.zone, 1000)
     homework = (await add_assignment(staff, course=room.course, content=content)).record_id
     path = room.school.folder / "homework.txt"
     path.write_text("Done")
     await submit_file(room.students[0], homework, path)
-    row = (await grades.load_grading_roster(staff, assignment=homework)).rows[0]
-    await grades.save_grade_draft(staff, assignment=homework, row=row, points=900, feedback="")
+    row = (await load_grading_list(staff, assignment=homework)).rows[0]
+    await save_grade_draft(staff, assignment=homework, row=row, points=900, feedback="")
     await _release(staff, homework)
 
 
@@ -103,21 +105,16 @@ async def gradebook_points(session: Session, course: int) -> dict[str, list[obje
     }
 
 
-async def _write(target: Path) -> None:
-    assert wire.RULES_VERSION == 1, "this is not release 0.1.0"
-    with tempfile.TemporaryDirectory() as temporary, closing(DemoSchool(Path(temporary), ("A",))) as school:
-        room = await create_classroom(school, students=3)
-        staff = room.instructor
-        scheme = GradingScheme(late=LatePolicy(1000))
-        await save_scheme(staff, course=room.course, scheme=scheme, replaces=None)
-        await _grade_late_homework(room)
+async def _build(school: DemoSchool) -> GoldenSchool:
+    room = await create_classroom(school, students=3)
+    staff = room.instructor
+    await save_scheme(staff, course=room.course, scheme=GradingScheme(late=LatePolicy(1000)), replaces=None)
+    await _grade_late_homework(room)
+    with patch.object(QuizItem, "review", _review_as_before):
         ids = {"course": room.course, "quiz": await _grade_late_quiz(room)}
-        passphrases = {person.username: person.passphrase for person in school.people}
         seen = await gradebook_points(staff, room.course)
-        golden = GoldenSchool(await staff.now_ms(), passphrases, "", b"", ids, seen)
-        school.nodes[0].stop()
-        _pack(school.nodes[0], school.folder / "packed", golden, target)
+    passphrases = {person.username: person.passphrase for person in school.people}
+    return GoldenSchool(await staff.now_ms(), passphrases, "", b"", ids, seen)
 
 
-if __name__ == "__main__":
-    asyncio.run(_write(Path(__file__).with_name("0.1.0")))
+SCHOOL = Template("rescoring", _build, ("A",))
