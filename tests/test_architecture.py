@@ -237,7 +237,7 @@ def test_no_package_shadows_the_packaging_library() -> None:
 
 
 def test_requirements_exclude_pyside_6_12_on_python_3_11() -> None:
-    """PYSIDE-3474: PySide6 6.12 before Python 3.12 loses references to True and None, and aborts."""
+    """The excluded versions of PySide6 have crashed."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     requirements = [Requirement(text) for text in project["dependencies"]]
     on_3_11 = [

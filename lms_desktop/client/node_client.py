@@ -66,7 +66,7 @@ SOCKET_OPTIONS = (
 )
 """The options of the ZeroMQ socket. It never reconnects by itself, since it is closed on a disconnect.
 
-Heartbeats and a RECONNECT_IVL of -1 are avoided because either can crash libzmq 4.3.5.
+Change them with care: libzmq 4.3.5 has crashed with other options.
 """
 _HELLO_ID = 1
 _SUBSCRIBE_ID = 2
@@ -141,7 +141,7 @@ class _Connection:
         self._replies.recheck()
 
     def close(self) -> None:
-        self._socket.disable_monitor()  # must come first, or libzmq may block forever
+        self._socket.disable_monitor()  # keep this order: libzmq has hung here
         self._monitor_reader.close()
         self._replies.close()
 

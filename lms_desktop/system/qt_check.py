@@ -45,8 +45,8 @@ def find_problem(*, offscreen: bool = False) -> UserFacingError | None:
 def defer_signals() -> Iterator[Sequence[int]]:
     """Collect termination signals in the yielded list and re-raise them on exit.
 
-    An exception from a signal handler would abort the process during the import of Qt, and could be swallowed
-    by a slot while the first window is built.
+    This guards against a crash in PySide6. A slot could also swallow a signal handler's exception while the
+    first window is built.
     """
     received: list[int] = []
 

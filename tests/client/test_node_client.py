@@ -19,7 +19,7 @@ from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol.local import MAX_REPLY_BYTES, VERSION, Changed, GetStatus
-from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, encode_call, encode_reply
+from lms_desktop.protocol.rpc import MAX_ENCRYPTED_BYTES, MAX_MESSAGE_BYTES, encode_call, encode_reply
 from lms_desktop.school.outcomes import Changes
 from tests.client.stub_node import Echo, Exit, Publish, Reject, Wait, Zeros
 from tests.support.polling import eventually
@@ -238,11 +238,14 @@ def test_hung_node_is_retried_until_it_responds(tmp_path: Path, server: subproce
     asyncio.run(run())
 
 
-def test_socket_options_avoid_libzmq_aborts() -> None:
-    """libzmq 4.3.5 can abort the process if heartbeats are on or reconnection is off."""
-    options = dict(link_module.SOCKET_OPTIONS)
-    assert options[zmq.RECONNECT_IVL] > 0
-    assert zmq.HEARTBEAT_IVL not in options
+def test_socket_options_are_the_tested_ones() -> None:
+    """libzmq 4.3.5 has crashed with other options."""
+    assert dict(link_module.SOCKET_OPTIONS) == {
+        zmq.LINGER: 0,
+        zmq.MAXMSGSIZE: MAX_ENCRYPTED_BYTES,
+        zmq.HANDSHAKE_IVL: 5_000,
+        zmq.RECONNECT_IVL: 60_000,
+    }
 
 
 def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ A ZeroMQ ROUTER cannot disconnect a single peer, but each message names the TCP 
 (`ZMQ_SRCFD`). Shutting that socket down looks like a hang-up to libzmq, which then closes it as usual.
 Peers send an empty probe when they connect (`ZMQ_PROBE_ROUTER`), so idle connections are known too.
 
-On Windows, libzmq aborts the process after such a shutdown (pyzmq 27.3 under Wine), so the port is rebound.
+On Windows, where libzmq has crashed, the port is rebound instead.
 """
 
 import contextlib

@@ -125,9 +125,10 @@ def connect_dealer(
 def _set_common_options(socket: zmq.Socket[bytes], limits: ConnectionLimits) -> None:
     """Set size limits, queue limits and timeouts.
 
-    Dead peers are detected with TCP keepalive, because ZeroMQ heartbeats can abort the process on an
-    assertion in libzmq 4.3.5. Both ends of every idle connection send probes, which adds up on a slow link,
-    so they start only in the last third of `dead_after_ms`.
+    Dead peers are detected with TCP keepalive. Both ends of every idle connection send probes, which adds up
+    on a slow link, so they start only in the last third of `dead_after_ms`.
+
+    Change these options with care: libzmq 4.3.5 has crashed with others.
     """
     dead_after_s = limits.dead_after_ms // 1000
     probes = dead_after_s // 3
@@ -300,7 +301,7 @@ class DisconnectMonitor:
         watched = self._watched.pop(machine, None)
         if watched is not None:
             socket, reader = watched
-            socket.disable_monitor()  # Must come first, or libzmq may block forever.
+            socket.disable_monitor()  # Keep this order: libzmq has hung here.
             reader.close()
 
     def _receive(self, machine: int, monitor: zmq.Socket[bytes]) -> None:

@@ -33,7 +33,7 @@ def has_cpu_engine() -> bool:
 
 
 def is_cpu_supported() -> bool:
-    """Return whether llama.cpp can run on this CPU. Its x86 builds crash without AVX2."""
+    """Return whether llama.cpp can run on this CPU. Its x86 builds require AVX2."""
     simd = np.show_config(mode="dicts")["SIMD Extensions"]
     features = {*simd.get("baseline", ()), *simd.get("found", ())}
     return bool(features & {"AVX2", "X86_V3", "ASIMD"})  # the last is any 64-bit Arm CPU

@@ -64,7 +64,6 @@ def test_locally_closed_connection_is_not_reported() -> None:
 
 
 def test_monitor_is_disabled_before_its_reader_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Otherwise libzmq 4.3.5 can hang the whole process."""
     order: list[str] = []
     disable_monitor, close = zmq.Socket.disable_monitor, SocketReader.close
 

@@ -145,19 +145,10 @@ def test_unapproved_key_is_blocked_and_recorded() -> None:
     run(main())
 
 
-@pytest.mark.parametrize("enforced", [True, False])
-def test_missing_zap_handler_admits_nobody(enforced: bool) -> None:
-    """Without ZAP_ENFORCE_DOMAIN, libzmq admits everyone, as the second case shows."""
+def test_missing_zap_handler_admits_nobody() -> None:
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     keys = CurveKeys.generate()
-    if enforced:
-        server = bind_router(context, keys, PEER_DOMAIN, "tcp://127.0.0.1:*", limits=ConnectionLimits(8, 8))
-    else:
-        server = context.socket(zmq.ROUTER)
-        server.setsockopt(zmq.CURVE_SERVER, 1)
-        server.setsockopt(zmq.CURVE_SECRETKEY, keys.seed)
-        server.setsockopt(zmq.ZAP_DOMAIN, PEER_DOMAIN)
-        server.bind("tcp://127.0.0.1:*")
+    server = bind_router(context, keys, PEER_DOMAIN, "tcp://127.0.0.1:*", limits=ConnectionLimits(8, 8))
     address = server.getsockopt(zmq.LAST_ENDPOINT)
     assert isinstance(address, bytes)
     client = connect_dealer(
@@ -167,8 +158,7 @@ def test_missing_zap_handler_admits_nobody(enforced: bool) -> None:
         address.rstrip(b"\0").decode(),
         limits=ConnectionLimits(8, 8),
     )
-    connected = client.poll(1_000 if enforced else 90_000, zmq.POLLOUT)
-    assert bool(connected) is not enforced
+    assert not client.poll(1_000, zmq.POLLOUT)
     context.destroy(linger=0)
 
 

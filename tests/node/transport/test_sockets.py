@@ -188,9 +188,7 @@ def test_wrong_server_key_causes_no_reconnect_storm() -> None:
     run(main())
 
 
-def test_tcp_keepalive_replaces_zeromq_heartbeats() -> None:
-    """A ZeroMQ heartbeat can abort the process (libzmq 4.3.5)."""
-
+def test_only_tcp_keepalive_detects_dead_peers() -> None:
     async def main() -> None:
         async with authenticated_context() as context:
             server = bind_router(
