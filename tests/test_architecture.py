@@ -162,9 +162,10 @@ def test_renames_and_deletes_go_through_the_filesystem_module() -> None:
     ("pattern", "owner"),
     [
         (r"\bos\.f(data)?sync\b", "system/filesystem.py"),
-        (r"\.(setrlimit|prlimit|rlimit|nice|cpu_times)\(", "system/limited_process.py"),
+        (r"\.(setrlimit|prlimit|rlimit|nice)\(", "system/limited_process.py"),
+        (r"\.cpu_times\(", "system/process_timer.py"),
     ],
-    ids=["fsync", "process limits"],
+    ids=["fsync", "process limits", "CPU time"],
 )
 def test_system_calls_have_one_wrapper(pattern: str, owner: str) -> None:
     callers = [path_in_package(module) for module in MODULES if re.search(pattern, module.read_text("utf-8"))]
@@ -251,8 +252,8 @@ def test_requirements_exclude_pyside_6_12_on_python_3_11() -> None:
     assert all(Version("6.11.3") in requirement.specifier for requirement in on_3_11)
 
 
-@pytest.mark.skipif(sys.version_info >= (3, 12), reason="PYSIDE-3474 affects only Python before 3.12")
-def test_the_installed_pyside_does_not_abort_on_this_python() -> None:
+@pytest.mark.skipif(sys.version_info >= (3, 12), reason="no version is excluded on this Python")
+def test_the_installed_pyside_is_not_an_excluded_version() -> None:
     import PySide6
 
     assert PySide6.__version_info__[:2] < (6, 12)

@@ -34,7 +34,7 @@ class RunLimits(Struct, frozen=True):
     Attributes:
         fuel: WebAssembly instructions. Unlike a clock, they give the same result on a slow computer.
             Programs that the run starts use the same fuel.
-        wall_s: A backstop for waiting and I/O, which use no fuel. Waiting for the user does not count.
+        wall_s: A backstop for waiting and I/O, which use no fuel. Waits for the user or a CPU do not count.
         disk: How much the program's folder may grow.
     """
 

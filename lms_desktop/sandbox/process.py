@@ -3,7 +3,6 @@
 import os
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -30,8 +29,8 @@ from lms_desktop.system.limited_process import (
     ProcessCancelledError,
     ResourceLimitError,
     ResourceLimits,
-    find_process,
 )
+from lms_desktop.system.process_timer import ProcessTimer, find_process
 
 ProgramFiles = Mapping[str, bytes]
 """A program's files: their contents, by relative POSIX path."""
@@ -154,7 +153,7 @@ class Sandbox:
         self, process: LimitedProcess, start: StartRun, receive: Callable[[RunUpdate], None]
     ) -> RunOutcome:
         limits = start.limits
-        deadline = time.monotonic() + start.limits.wall_s
+        timer = ProcessTimer(process.pid)
         initial_size, initial_count = _folder_usage(start.folder)
         # A file that is deleted while open still takes space, so count the subprocess's writes too.
         write_limit = _bytes_written(process.pid) + _MAX_REWRITES * limits.disk
@@ -172,12 +171,12 @@ class Sandbox:
                 return RunOutcome.DISK_LIMIT
             if update.outcome:
                 return update.outcome
-            if (remaining := deadline - time.monotonic()) < 0:
+            if timer.has_reached(limits.wall_s):
                 self.close()
                 return RunOutcome.TIMEOUT
             if any(event.kind == "read" for event in update.events):
                 request = PollRun(self._next_line())
-                deadline = time.monotonic() + remaining
+                timer.skip()
         raise ProcessCancelledError
 
     def _next_line(self) -> str:

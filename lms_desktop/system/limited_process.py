@@ -6,16 +6,15 @@ import os
 import subprocess
 import sys
 import threading
-import time
 import weakref
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import lru_cache
 from queue import Empty, SimpleQueue
-from typing import IO, Literal
+from typing import Literal
 
 from lms_desktop.system.pipe_server import LENGTH_PREFIX_BYTES
-from lms_desktop.system.subprocesses import start_limited_subprocess
+from lms_desktop.system.process_timer import ProcessTimer, find_descendants, find_process, process_cpu_seconds
+from lms_desktop.system.subprocesses import start_limited_subprocess, write_request
 
 HAS_SUBPROCESSES = sys.platform != "emscripten"
 """False in a web browser, where this module can be imported but not used."""
@@ -23,7 +22,7 @@ if HAS_SUBPROCESSES:
     import psutil
 
 WALL_CLOCK_FACTOR = 10
-"""The wall-clock limit as a multiple of the CPU limit. Allows for a busy computer or a slow disk."""
+"""The limit on the time of a `ProcessTimer`, as a multiple of the CPU limit. Allows for a slow disk."""
 BACKGROUND_NICENESS = 10
 _thread_state = threading.local()
 
@@ -56,15 +55,15 @@ class ResourceMonitor:
         self._cpu_start = process_cpu_seconds(
             pid
         )  # Under Wine, a new process starts with its parent's CPU time.
-        self._deadline = time.monotonic() + wall_clock_factor * limits.seconds
+        self._timer = ProcessTimer(pid)
+        self._timeout_s = wall_clock_factor * limits.seconds
 
     def exceeded_limit(self, *descendants: psutil.Process) -> Literal["time", "memory", ""]:
         """Return the limit that the subprocess or one of `descendants` has exceeded, if any."""
+        if self._timer.has_reached(self._timeout_s):
+            return "time"
         for pid in (self._pid, *(child.pid for child in descendants)):
-            if (
-                time.monotonic() > self._deadline
-                or process_cpu_seconds(pid) - self._cpu_start > self._limits.seconds
-            ):
+            if process_cpu_seconds(pid) - self._cpu_start > self._limits.seconds:
                 return "time"
             with suppress(psutil.Error):
                 if find_process(pid).memory_info().rss > self._limits.memory:
@@ -140,16 +139,14 @@ def run_limited(
         ProcessCancelledError: `stop` was set.
     """
     with start_limited_subprocess(limits.memory, subcommand) as process:
-        # Write from a thread, because `communicate` does not resume writing its input after a timeout.
-        threading.Thread(target=_write, args=(process.stdin, request), name="request", daemon=True).start()
-        process.stdin = None
+        write_request(process, request)
         monitor = ResourceMonitor(process.pid, limits)
         while True:
             with suppress(subprocess.TimeoutExpired):
                 return process.communicate(timeout=limits.poll_s)[0]
             error: type[Exception] | None = None
             is_cancelled = stop is not None and stop.is_set()
-            descendants = _descendants(process.pid)
+            descendants = find_descendants(process.pid)
             if is_cancelled:
                 error = ProcessCancelledError
             elif monitor.exceeded_limit(*descendants):
@@ -161,18 +158,6 @@ def run_limited(
                         child.kill()
                 process.communicate()
                 raise error
-
-
-def _descendants(pid: int) -> list[psutil.Process]:
-    try:
-        return psutil.Process(pid).children(recursive=True)
-    except psutil.Error:
-        return []
-
-
-def _write(pipe: IO[bytes], request: bytes) -> None:
-    with suppress(OSError), pipe:  # the subprocess may exit without reading everything
-        pipe.write(request)
 
 
 class LimitedProcess:
@@ -235,22 +220,3 @@ def _read_responses(process: subprocess.Popen[bytes], responses: SimpleQueue[byt
         while length := process.stdout.read(LENGTH_PREFIX_BYTES):  # type: ignore[union-attr]
             responses.put(process.stdout.read(int.from_bytes(length)))  # type: ignore[union-attr]
     responses.put(b"")
-
-
-@lru_cache(maxsize=32)
-def find_process(pid: int) -> psutil.Process:
-    """Return a reusable object for reading a process's counters. Creating it costs more than a reading.
-
-    Raises:
-        psutil.Error: There is no such process.
-    """
-    return psutil.Process(pid)
-
-
-def process_cpu_seconds(pid: int) -> float:
-    """Return the user and system CPU time of a process, or 0 if it cannot be read."""
-    try:
-        times = find_process(pid).cpu_times()
-    except psutil.Error:
-        return 0.0
-    return float(times.user + times.system)

@@ -5,11 +5,13 @@ import subprocess
 import sys
 import threading
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
-from subprocess import DEVNULL, PIPE, CompletedProcess, Popen
+from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpired
 from typing import IO
 
 _NO_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
+_POLL_S = 0.1
 
 Stream = int | IO[bytes]
 """`PIPE`, `DEVNULL`, `STDOUT` or an open file."""
@@ -63,15 +65,32 @@ def run_subprocess(
 
     Raises:
         OSError: The program could not be started.
-        TimeoutExpired: It was killed after `timeout_s`.
+        TimeoutExpired: It was killed after `timeout_s`, not counting the time that it waited for a CPU.
     """
+    from lms_desktop.system.process_timer import ProcessTimer  # psutil is slow to import
+
     with start_subprocess(command, stdin=PIPE, stdout=output, stderr=output, variables=variables) as process:
         try:
-            stdout, stderr = process.communicate(request, timeout_s)
-        except BaseException:
+            write_request(process, request)
+            timer = ProcessTimer(process.pid)
+            while not timer.has_reached(timeout_s):
+                with suppress(TimeoutExpired):
+                    stdout, stderr = process.communicate(timeout=_POLL_S)
+                    return CompletedProcess(command, process.returncode, stdout or b"", stderr or b"")
+            raise TimeoutExpired(command, timeout_s)
+        finally:
             process.kill()
-            raise
-    return CompletedProcess(command, process.returncode, stdout or b"", stderr or b"")
+
+
+def write_request(process: Popen[bytes], request: bytes) -> None:
+    """Write and close a process's stdin on a thread. `communicate` would not resume that after a timeout."""
+
+    def write(pipe: IO[bytes]) -> None:
+        with suppress(OSError), pipe:  # the subprocess may exit without reading everything
+            pipe.write(request)
+
+    threading.Thread(target=write, args=(process.stdin,), name="request", daemon=True).start()
+    process.stdin = None
 
 
 def start_limited_subprocess(max_memory: int, *arguments: str) -> Popen[bytes]:

@@ -5,6 +5,7 @@ import shutil
 import socket
 import tempfile
 import tomllib
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from lms_desktop.sandbox import image
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import RunResult, Sandbox
 from lms_desktop.system.limited_process import ProcessCancelledError
+from tests.support.busy_cpu import busy_loops, needs_affinity
 
 
 def execute(sandbox: Sandbox, source: str, **options: Any) -> RunResult:
@@ -192,3 +194,16 @@ def test_a_program_may_have_modules_named_like_those_of_the_driver(sandbox: Sand
     result = sandbox.run(files, "main.py")
     assert result.text("stdout") == "1\n"
     assert "No module named 'ties'" in result.text("stderr")
+
+
+@needs_affinity
+@pytest.mark.slow
+def test_a_busy_computer_times_out_only_a_program_that_is_stuck() -> None:
+    work = "import time\nend = time.monotonic() + 3\nwhile time.monotonic() < end: sum(range(9999))"
+    limits = RunLimits(fuel=10**11, wall_s=2)
+    with closing(Sandbox()) as sandbox:
+        execute(sandbox, "pass")  # builds the image if necessary
+    with busy_loops(6), closing(Sandbox()) as sandbox:
+        assert execute(sandbox, work, mode="interactive", limits=limits).outcome is RunOutcome.OK
+        asleep = execute(sandbox, "import time; time.sleep(900)", mode="interactive", limits=limits)
+        assert asleep.outcome is RunOutcome.TIMEOUT

@@ -13,7 +13,6 @@ import contextlib
 import json
 import subprocess
 import threading
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -21,7 +20,7 @@ import msgspec
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.system.limited_process import process_cpu_seconds
+from lms_desktop.system.process_timer import ProcessTimer, process_cpu_seconds
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -50,7 +49,6 @@ class BackupJob:
     ) -> None:
         self.subcommand = subcommand
         self.done = self.total = 0
-        self._last_active_at = time.monotonic()
         self._cpu_s = 0.0
         self._result: Any = None
         self._error: tuple[str, Text] | None = None
@@ -59,6 +57,7 @@ class BackupJob:
         self._process = start_subprocess(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, variables=variables
         )
+        self._silence = ProcessTimer(self._process.pid)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -73,7 +72,7 @@ class BackupJob:
                 if self._cancelled:
                     raise BackupJobError("backup_cancelled", translatable("The operation was cancelled"))
                 self._note_cpu_use()
-                if time.monotonic() - self._last_active_at > stall_timeout_s:
+                if self._silence.has_reached(stall_timeout_s):
                     raise BackupJobError(
                         "backup_stalled",
                         translatable(
@@ -108,7 +107,7 @@ class BackupJob:
         cpu_s = process_cpu_seconds(self._process.pid)
         if cpu_s >= self._cpu_s + MIN_BUSY_CPU_S:
             self._cpu_s = cpu_s
-            self._last_active_at = time.monotonic()
+            self._silence.restart()
 
     def _kill(self) -> None:
         """Kill the subprocess without waiting, since one blocked on a share may never exit."""
@@ -123,7 +122,7 @@ class BackupJob:
         assert stream is not None
         with stream:
             for line in stream:
-                self._last_active_at = time.monotonic()
+                self._silence.restart()
                 with contextlib.suppress(ValueError, KeyError, TypeError):
                     self._handle_message(json.loads(line))
         self._process.wait()

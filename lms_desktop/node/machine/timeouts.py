@@ -183,7 +183,7 @@ class Timeouts:
     vector_source_backoff_s: float = 120.0
     """How long to avoid a source of vectors that failed or was too slow."""
     worker_heartbeat_timeout_s: float = 30.0
-    """A running worker that is silent for this long is restarted, unless it is swapping."""
+    """A running worker that is silent for this long is restarted, unless it swaps or waits for a CPU."""
     worker_restart_backoff_s: tuple[float, ...] = (1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 60.0)
     """Delays before successive restarts of a failing worker. The last one repeats."""
 

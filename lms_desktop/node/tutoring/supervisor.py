@@ -4,8 +4,8 @@ The worker is pinged every second. It is replaced if it exits, is silent for 30 
 inference step or exceeds its memory limit, with exponential backoff from 1 s to 60 s. After three failures
 within five minutes it runs without a language model.
 
-A worker that is swapping gets five minutes instead. Its replacement would need the same memory, and would
-have to read everything from the disk again.
+Time in which the worker waits for a CPU does not count (see `ProcessTimer`), and a worker that is swapping
+gets five minutes. Its replacement would be as short of both, and would have to start from the beginning.
 """
 
 import asyncio
@@ -36,11 +36,13 @@ from lms_desktop.protocol.tutor import (
     WorkerCommand,
     WorkerReport,
 )
+from lms_desktop.system.process_timer import ProcessTimer
 
 POLL_INTERVAL_S = 0.2
 PING_INTERVAL_S = 1.0
 STARTUP_TIMEOUT_S = 180.0  # may include importing torch from a cold disk
-MAX_STEP_MS = 30_000
+LOAD_TIMEOUT_S = 1_800.0  # to verify, load and warm up a language model
+MAX_STEP_S = 30.0
 SWAPPING_TIMEOUT_S = 300.0
 MAX_CRASHES = 3
 CRASH_WINDOW_S = 300.0
@@ -239,28 +241,26 @@ class WorkerSupervisor:
         heartbeat_timeout_s = self._timeouts.worker_heartbeat_timeout_s
         pings = 0
         next_ping = worker.started_at
-        checked_at = worker.started_at
+        loading = ProcessTimer(worker.pid)
         limit = self._memory or (
             LIGHT_MEMORY_LIMIT_BYTES if worker.light else psutil.virtual_memory().total * 9 // 10
         )
         while not self._restart and self._desired is kind:
             now = time.monotonic()
-            if now - checked_at > heartbeat_timeout_s / 2:  # this node was paused; replies may be waiting
-                worker.last_message_at = now
-            checked_at = now
-            timeout_s = (
-                heartbeat_timeout_s
-                if self.ready is not None and self.ready.engine != LOADING
-                else STARTUP_TIMEOUT_S
-            )
+            is_starting = self.ready is None or self.ready.engine == LOADING
+            timeout_s = STARTUP_TIMEOUT_S if is_starting else heartbeat_timeout_s
             if worker.exit_code is not None:
                 return f"exited with status {worker.exit_code}"
             grace_s = SWAPPING_TIMEOUT_S if worker.has_paged_within(heartbeat_timeout_s) else 0.0
-            silent_s = now - worker.last_message_at
-            if silent_s > max(timeout_s, grace_s):
-                return f"was silent for {silent_s:.0f} s"
-            if self._pong.step_ms > max(MAX_STEP_MS, 1000 * grace_s):
-                return f"was stuck in one step for {self._pong.step_ms / 1000:.0f} s"
+            if worker.silence.has_reached(max(timeout_s, grace_s)):
+                return f"was silent for over {timeout_s:.0f} s"
+            if is_starting and loading.has_reached(LOAD_TIMEOUT_S):
+                return f"did not load its model in {LOAD_TIMEOUT_S:.0f} s"
+            step_s = self._pong.step_ms / 1000
+            if step_s < PING_INTERVAL_S:
+                worker.step.restart()
+            elif worker.step.has_reached(max(MAX_STEP_S, grace_s)) and step_s > MAX_STEP_S:
+                return f"was stuck in one step for {step_s:.0f} s"
             if self._pong.memory > limit:
                 return f"used {self._pong.memory >> 20} MB, over its limit of {limit >> 20} MB"
             if now >= next_ping and worker.send(Ping(pings)):
@@ -280,6 +280,8 @@ class WorkerSupervisor:
                     DEGRADED_MESSAGE if self._is_crash_looping and self._desired is WorkerKind.FULL else ""
                 )
             case Pong():
+                if self._worker is not None and report.step_ms < self._pong.step_ms:
+                    self._worker.step.restart()
                 self._pong = report
         self._on_report(report)
 

@@ -27,6 +27,7 @@ from lms_desktop.node.transport.sockets import (
     try_send,
 )
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, WorkerCommand, WorkerConfig, WorkerReport
+from lms_desktop.system.process_timer import ProcessTimer
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -36,12 +37,10 @@ from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import WireError, decode, encode
 
 HIGH_WATER_MARK = 4_096
-SINGLE_THREAD_BLAS_ENV = {"OPENBLAS_NUM_THREADS": "1"}
-"""Limits the worker's BLAS library to one thread.
+NO_SPIN_WAIT_ENV = {"OPENBLAS_NUM_THREADS": "1", "OMP_WAIT_POLICY": "PASSIVE"}
+"""Keeps the threads of BLAS and of PyTorch from spin-waiting for each other.
 
-BLAS threads spin-wait, which makes a question 20 times slower on a busy computer.
-
-The encoder has its own threads.
+On a busy computer, spinning BLAS threads make a question 20 times slower. The encoder has its own threads.
 """
 STDERR_TAIL_LINES = 20
 """How many of the worker's last lines of stderr are kept.
@@ -54,7 +53,8 @@ class WorkerProcess:
     """A worker subprocess, started on construction.
 
     Attributes:
-        last_message_at: When it last sent a message, in monotonic seconds.
+        silence: The time since it last sent a message.
+        step: The time of its current inference step. The supervisor restarts it.
     """
 
     def __init__(
@@ -94,7 +94,7 @@ class WorkerProcess:
                 subprocess_command("tutor", "worker"),
                 stdin=subprocess.PIPE,
                 stderr=subprocess.PIPE,
-                variables=SINGLE_THREAD_BLAS_ENV,
+                variables=NO_SPIN_WAIT_ENV,
             )
         except OSError:
             self._socket.close(linger=0)
@@ -102,7 +102,9 @@ class WorkerProcess:
         self.light = light
         self._page_ins = 0
         self._paged_at = float("-inf")
-        self.started_at = self.last_message_at = time.monotonic()
+        self.started_at = time.monotonic()
+        self.silence = ProcessTimer(self.pid)
+        self.step = ProcessTimer(self.pid)
         authenticator.worker_keys.add(self._keys.public)
         self._reader = SocketReader(loop, self._socket, self._receive)
         self.stderr_tail: deque[str] = deque(maxlen=STDERR_TAIL_LINES)
@@ -153,7 +155,7 @@ class WorkerProcess:
         if message is None:
             return
         self._route, frame = message
-        self.last_message_at = time.monotonic()
+        self.silence.restart()
         try:
             report = decode(WorkerReport, frame, limit=MAX_FRAME_BYTES)
         except WireError:

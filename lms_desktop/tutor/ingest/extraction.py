@@ -203,7 +203,7 @@ def extract_text(
 ) -> ExtractedText:
     """Extract the text of a file, or return it from the cache. Does not run OCR.
 
-    Blocks for at most `timeout_s` for each of the two parsers. Failures are reported in the result's
+    Each of the two parsers gets `timeout_s` on a `ProcessTimer`. Failures are reported in the result's
     `problem`.
     """
     extraction = ExtractionJob(path, sha256, cache, timeout_s)

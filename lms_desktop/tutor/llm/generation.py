@@ -5,6 +5,7 @@ resulting sentences to the node.
 """
 
 import asyncio
+import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import aclosing, suppress
@@ -25,6 +26,7 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerReport,
 )
+from lms_desktop.system.process_timer import ProcessTimer
 from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer
 from lms_desktop.tutor.llm import scheduler
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter
@@ -40,7 +42,7 @@ from lms_desktop.tutor.llm.prompts import AnswerPlan, build_prompts, candidate_p
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 
 STALL_TIMEOUT_S: Final = 300.0
-"""An engine that has had work for this long without producing a token is considered hung."""
+"""An engine that has had work, and a CPU, for this long without producing a token is considered hung."""
 
 _FAILURE_MESSAGES: Final = {
     scheduler.CANCELLED: translatable("The question was cancelled."),
@@ -134,7 +136,7 @@ class AnswerGenerator:
         self._problem: Text = ""
         self._tokens = 0
         self._busy_s = 0.0  # total time with a running request
-        self._silent_s = 0.0  # the part of it since the backend last responded
+        self._silence = ProcessTimer(os.getpid())  # the part of it since the backend last responded
         self._timed_at = clock()
         self._warmed_on = date.today()
         self._warming: asyncio.Task[None] | None = None
@@ -201,7 +203,7 @@ class AnswerGenerator:
         self._count_time()
         if self._warming is not None and self._warming.done():
             self._warming.result()
-        if self._fault is None and (not self.backend.is_alive or self._silent_s > STALL_TIMEOUT_S):
+        if self._fault is None and (not self.backend.is_alive or self._silence.has_reached(STALL_TIMEOUT_S)):
             self._fault = EngineStoppedError()
         if self._fault is not None:
             raise self._fault
@@ -277,7 +279,7 @@ class AnswerGenerator:
 
     def _record_response(self, problem: Text) -> None:
         self._count_time()
-        self._silent_s = 0.0
+        self._silence.restart()
         if problem != self._problem:
             self._problem = problem
             self._report(ready_report(self.backend, problem))
@@ -287,4 +289,5 @@ class AnswerGenerator:
         self._timed_at = self._clock()
         if self._queue.load[1]:
             self._busy_s += self._timed_at - previous
-            self._silent_s += self._timed_at - previous
+        else:
+            self._silence.skip()

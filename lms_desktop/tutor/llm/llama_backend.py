@@ -16,6 +16,7 @@ import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.protocol.tutor import CPU_DEVICE
+from lms_desktop.system.process_timer import SAMPLE_INTERVAL_S, ProcessTimer
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -73,7 +74,9 @@ class LlamaBackend(Backend):
         self._startup_errors: deque[str] = deque(maxlen=20)
         self._started = threading.Event()
         threading.Thread(target=self._read_output, name="llama.cpp", daemon=True).start()
-        self._started.wait(LOAD_TIMEOUT_S)
+        timer = ProcessTimer(self._process.pid)
+        while not self._started.is_set() and not timer.has_reached(LOAD_TIMEOUT_S):
+            self._started.wait(SAMPLE_INTERVAL_S)
         if not self._address:
             self.close()
             fallback = translatable(

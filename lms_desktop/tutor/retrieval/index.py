@@ -12,6 +12,7 @@ import hashlib
 import sqlite3
 import time
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -30,6 +31,7 @@ from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.protocol.tutor import MAX_VECTOR_HASHES, Document
 from lms_desktop.system import filesystem
+from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
 from lms_desktop.tutor.ingest.chunking import (
     Passage,
@@ -55,6 +57,7 @@ MAX_PASSAGES_PER_COURSE: Final = 12_000  # about 5,000 pages, or 180 MB of embed
 MAX_INDEX_BYTES: Final = 4 << 30  # above this, the least recently built course is evicted
 BATCH_CHARS: Final = 4_000  # embedded per build step
 MAX_INLINE_PASSAGES: Final = 32  # so few are embedded at once, without asking another computer
+MAX_FOREGROUND_PASSAGES: Final = 256  # more are embedded at low priority
 BUSY_TIMEOUT_S: Final = 5.0  # a worker that is exiting may still hold the lock
 
 _QUESTION_MARKS: Final = ("?", "؟", "？")
@@ -439,14 +442,18 @@ class IndexStore:
 
     def _embed(self, course: int, contents: Sequence[_Content]) -> Iterator[bool]:
         """Fetch or compute the missing vectors. After each step, yield whether this is a long job."""
-        is_long = sum(len(content.unembedded) for content in contents) > MAX_INLINE_PASSAGES
+        count = sum(len(content.unembedded) for content in contents)
+        is_long = count > MAX_INLINE_PASSAGES
+        # A priority cannot be raised again, and students wait for this thread, so another one embeds.
+        initializer = lower_thread_priority if count > MAX_FOREGROUND_PASSAGES else None
         while passages := self._next_unembedded(contents):
             yield is_long
             matrices = None
             if is_long and self._fetcher is not None:
                 matrices = yield from self._fetcher.fetch(course, passages)
             if matrices is None:
-                matrices = _embed_batch(self._encoder, passages)
+                with ThreadPoolExecutor(1, "embedding", initializer) as pool:
+                    matrices = pool.submit(_embed_batch, self._encoder, passages).result()
             with self._transaction() as db:
                 db.executemany("INSERT OR IGNORE INTO vectors VALUES (?, ?)", matrices.items())
             for content in contents:

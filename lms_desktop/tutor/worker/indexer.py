@@ -29,7 +29,6 @@ from lms_desktop.protocol.tutor import (
     VectorsRead,
     WorkerReport,
 )
-from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.extraction import TextCache
@@ -52,8 +51,6 @@ from lms_desktop.tutor.retrieval.vectors import ENCODER_VERSION
 from lms_desktop.tutor.routing import QuestionRouter, RoutedQuestion
 from lms_desktop.tutor.study.outline import Part, build_outline
 
-NICE_AFTER_S = 0.5
-"""Indexing that takes longer than this continues at low priority."""
 PROGRESS_INTERVAL_S = 0.25
 PARTIAL_SNAPSHOT_S = 4.0
 """A build publishes a partial snapshot after this long, and again each time the elapsed time doubles."""
@@ -306,8 +303,6 @@ class IndexerThread(threading.Thread):
                     or self._next_course != course_id
                 ):
                     return
-                if job.elapsed_s > NICE_AFTER_S:
-                    lower_thread_priority()
                 stage = _stage_of(progress)
                 if stage < job.stage:  # a resumed build first passes through the earlier stages
                     continue

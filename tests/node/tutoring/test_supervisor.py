@@ -26,6 +26,7 @@ from tests.node.tutoring.cluster import (
     tutor_cluster,
     wait_finished,
 )
+from tests.support.busy_cpu import busy_loops, needs_affinity
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
@@ -301,5 +302,80 @@ def test_requested_stop_is_not_counted_as_a_crash(tmp_path: Path) -> None:
         finally:
             await supervisor.close()
             await station.close()
+
+    run(scenario())
+
+
+@asynccontextmanager
+async def supervised_worker(folder: Path) -> AsyncIterator[tuple[WorkerSupervisor, list[bool]]]:
+    """Yield a supervisor that is starting a light worker, and the list of its workers' exits."""
+    station = Endpoint(1)
+    exits: list[bool] = []
+    supervisor = WorkerSupervisor(
+        station.context, station.authenticator, folder, on_report=lambda _: None, on_exit=exits.append
+    )
+    supervisor.set_desired(WorkerKind.LIGHT)
+    try:
+        yield supervisor, exits
+    finally:
+        await supervisor.close()
+        await station.close()
+
+
+@needs_affinity
+def test_a_worker_survives_starting_beside_twenty_busy_loops(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def start_worker() -> float:
+        async with supervised_worker(tmp_path) as (supervisor, exits):
+            await eventually(lambda: exits or supervisor.load.number, timeout_s=500)
+            assert exits == []
+            return sum(psutil.Process(supervisor.pid).cpu_times()[:2])
+
+    cpu_s = asyncio.run(start_worker())
+    monkeypatch.setattr(supervisor_module, "STARTUP_TIMEOUT_S", 8 * cpu_s)  # it will take 21 times as long
+    with busy_loops(20):
+        asyncio.run(start_worker())
+
+
+STUCK_WORKER = """
+import time
+from lms_desktop.tutor.worker import process
+def run(thread):
+    thread.step_started_at = time.monotonic()
+    {step}
+process.RetrievalThread.run = run
+ready = process.Ready
+process.Ready = lambda _engine, *fields: ready("loading", *fields)
+process.main([])
+"""
+
+
+@pytest.mark.parametrize(
+    ("step", "limit", "fault"),
+    [
+        ("time.sleep(900)", "MAX_STEP_S", "stuck in one step"),
+        ("while True: pass", "MAX_STEP_S", "stuck in one step"),
+        ("thread.step_started_at = None", "LOAD_TIMEOUT_S", "did not load its model"),
+    ],
+    ids=["blocked", "spinning", "loading"],
+)
+def test_a_stuck_worker_is_ended_although_it_answers_pings(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+    step: str,
+    limit: str,
+    fault: str,
+) -> None:
+    command = [sys.executable, "-c", STUCK_WORKER.format(step=step)]
+    monkeypatch.setattr(process_module, "subprocess_command", lambda *_: command)
+    monkeypatch.setattr(process_module, "_count_page_ins", lambda _: 0)
+
+    async def scenario() -> None:
+        async with supervised_worker(tmp_path) as (supervisor, _exits):
+            await eventually(lambda: supervisor.load.number)
+            monkeypatch.setattr(supervisor_module, limit, 1.0)
+            await eventually(lambda: fault in caplog.text)
 
     run(scenario())

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator
 from datetime import date, timedelta
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -16,6 +17,7 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerReport,
 )
+from lms_desktop.system import process_timer
 from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
 from lms_desktop.tutor.llm.backend import Backend, BackendError, Chunk, EngineStoppedError, Prompt
 from lms_desktop.tutor.llm.generation import (
@@ -381,14 +383,26 @@ def test_stopped_engine_leaves_requests_for_the_next_worker(harness: Harness) ->
     assert harness.endings() == []
 
 
-def test_silent_engine_counts_as_hung_only_while_it_has_work(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.now += 2 * STALL_TIMEOUT_S
-        harness.ask(1)
-        harness.generator.check_health()
-        harness.now += 2 * STALL_TIMEOUT_S
-        with pytest.raises(EngineStoppedError):
+def test_silent_engine_counts_as_hung_only_while_it_has_work_and_a_cpu(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    runnable: set[int] = set()
+    monkeypatch.setattr(process_timer, "time", SimpleNamespace(monotonic=lambda: harness.now))
+    monkeypatch.setattr(process_timer, "_runnable_threads", lambda _pids: runnable)
+
+    def outlast_timeout() -> None:
+        for _ in range(int(STALL_TIMEOUT_S) + 10):
+            harness.now += 1
             harness.generator.check_health()
+
+    async def scenario() -> None:
+        outlast_timeout()
+        harness.ask(1)
+        runnable.add(-1)
+        outlast_timeout()
+        runnable.clear()
+        with pytest.raises(EngineStoppedError):
+            outlast_timeout()
 
     asyncio.run(scenario())
 

@@ -18,6 +18,7 @@ from PIL import ImageOps
 
 from lms_desktop.protocol.tutor import Document, DocumentFile
 from lms_desktop.system import subprocesses
+from lms_desktop.system.limited_process import is_low_priority_thread
 from lms_desktop.tutor.ingest.chunking import normalize_for_index, normalize_whitespace
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.retrieval import index as under_test
@@ -478,3 +479,22 @@ def test_build_completes_after_a_power_cut_at_any_step(
         reopened.close()
         assert course.passages == expected.passages
         assert np.array_equal(course.sentence_vectors[:], expected.sentence_vectors[:])
+
+
+@pytest.mark.parametrize("is_book", [False, True])
+def test_only_the_embedding_of_a_book_has_low_priority(
+    index: IndexStore, encoder: RecordingEncoder, monkeypatch: pytest.MonkeyPatch, is_book: bool
+) -> None:
+    was_low = set()
+    encode = encoder.encode
+
+    def record_priority(texts: Sequence[str]) -> NDArray[np.float32]:
+        was_low.add(is_low_priority_thread())
+        return encode(texts)
+
+    monkeypatch.setattr(encoder, "encode", record_priority)
+    if is_book:
+        monkeypatch.setattr(under_test, "MAX_FOREGROUND_PASSAGES", 0)
+    list(index.build(COURSE, (Document(1, "material", "Tides", " ".join(TIDES)),)))
+    assert was_low == {is_book}
+    assert not is_low_priority_thread()
