@@ -13,7 +13,6 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
-from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import (
     DemoCourse,
@@ -24,7 +23,7 @@ from lms_desktop.demo.course import (
 )
 from lms_desktop.demo.language_model import model_cache, share_model
 from lms_desktop.demo.launcher.options import LauncherOptions
-from lms_desktop.demo.nodes import DemoError
+from lms_desktop.demo.nodes import DemoError, keep_logs
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder, model_advice
 from lms_desktop.demo.week_six import WeekSixSchool
@@ -56,7 +55,11 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
     options = _build_parser().parse_args(arguments)
     _exit_on_signals()
     try:
-        with _data_folder(options.keep) as folder, contextlib.ExitStack() as stack:
+        with (
+            _data_folder(options.keep) as folder,
+            _logs_kept_on_error(folder),
+            contextlib.ExitStack() as stack,
+        ):
             return _run(options, folder, stack, run_gui)
     except (UserFacingError, OSError) as error:
         print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
@@ -89,7 +92,10 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
     if content is not None:
         launcher = replace(launcher, course=content.title, question=content.question)
     school.nodes[0].start()  # starts up while Qt is being imported
-    return run_gui(school, launcher)
+    status = run_gui(school, launcher)
+    if school.seed_error is not None:
+        raise DemoError(str(school.seed_error) or repr(school.seed_error))
+    return status
 
 
 def _load_content(
@@ -160,7 +166,7 @@ def _create_school(folder: Path, content: DemoCourse | None, is_scenario: bool) 
     if is_scenario:
         return DemoSchool(folder)
     if content is None:
-        return WeekSixSchool(folder, timeouts=INTERACTIVE)
+        return WeekSixSchool(folder)
     return SingleCourseSchool(folder, content)
 
 
@@ -219,6 +225,17 @@ def _data_folder(keep: Path | None) -> Iterator[Path]:
             hint=_("Choose an empty folder, or remove it."),
         )
     yield keep.resolve()
+
+
+@contextlib.contextmanager
+def _logs_kept_on_error(folder: Path) -> Iterator[None]:
+    try:
+        yield
+    except Exception:
+        with contextlib.suppress(OSError):  # a full disk must not hide the first error
+            for line in keep_logs(folder):
+                print(line, file=sys.stderr)
+        raise
 
 
 def _exit_on_signals() -> None:

@@ -17,7 +17,6 @@ from lms_desktop.client.import_export.importer import CourseImport, ImportExport
 from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
-from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.console import report
 from lms_desktop.demo.content.people import PASSPHRASE
 from lms_desktop.demo.content.rubric import NOTES_RUBRIC
@@ -218,7 +217,7 @@ class SingleCourseSchool(DemoSchool):
     prepared_passphrase = PASSPHRASE
 
     def __init__(self, folder: Path, content: DemoCourse) -> None:
-        super().__init__(folder, timeouts=INTERACTIVE)
+        super().__init__(folder)
         self._content = content
 
     async def _add_courses(

@@ -5,6 +5,7 @@ import atexit
 import contextlib
 import random
 import socket
+import tempfile
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -15,6 +16,7 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetStatus, NodeStatus
+from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -23,6 +25,7 @@ from lms_desktop.system.subprocesses import (
 DEMO_TIMEOUT_S = 240.0
 """Timeout for each step. Generous, so that the demo works on a busy computer."""
 STOP_TIMEOUT_S = 5.0
+SHOWN_ERRORS = 3
 HOST = "127.0.0.1"
 PORTS = range(20_000, 32_000)
 
@@ -180,6 +183,25 @@ def close_nodes(nodes: Iterable[DemoNode]) -> None:
         node.request_stop()
     for node in all_nodes:
         node.close()
+
+
+def keep_logs(folder: Path) -> list[str]:
+    """Copy the logs of the nodes in `folder` to a new temporary folder, which outlives the demo.
+
+    Returns:
+        Lines for the user: each node's last errors, and where the logs are. Empty if no node was started.
+    """
+    logs = sorted([*folder.glob("*/node.out"), *folder.glob(f"*/machine/{LOG_FOLDER}/{NODE_LOG}")])
+    if not logs:
+        return []
+    target = Path(tempfile.mkdtemp(prefix="lms-logs-"))
+    lines = []
+    for log in logs:
+        name = log.relative_to(folder).parts[0]
+        text = log.read_text("utf-8", "replace")
+        (target / f"{name}-{log.name}").write_text(text, "utf-8")
+        lines += [f"{name}: {line}" for line in text.splitlines() if " ERROR " in line][-SHOWN_ERRORS:]
+    return [*lines, _("The nodes' logs are in {folder}").format(folder=target)]
 
 
 def create_demo_nodes(

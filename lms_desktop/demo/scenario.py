@@ -32,7 +32,6 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.offscreen import OffscreenWindow
 
 GRADE = 1_800  # hundredths of a point
-SHOWN_TIMEOUT_S = 30.0
 
 
 class DemoScenario:
@@ -81,7 +80,6 @@ class DemoScenario:
                         _("Step {number} ({title}) failed: {reason}").format(
                             number=number, title=title, reason=reason
                         ),
-                        hint=_("Run the demo with --keep DIR to keep the nodes' logs."),
                     ) from error
         finally:
             await self._close_windows()
@@ -246,7 +244,7 @@ class DemoScenario:
         """Save a screenshot once the page shows all of the `expected` texts."""
         path = self._output / f"{name}.png"
         for text in expected:
-            if not await window.wait_for_text(text, SHOWN_TIMEOUT_S):
+            if not await window.wait_for_text(text, DEMO_TIMEOUT_S):
                 raise DemoError(_("The window does not show “{text}”.").format(text=text), location=path.name)
         path.write_bytes(window.screenshot())
         report(_("Screenshot: {name}").format(name=path.name), indent=1)

@@ -81,6 +81,8 @@ class DemoSchool:
         self.encoder_download = EncoderDownload()
         self.after_seed: Callable[[], Awaitable[object]] | None = None
         """The launcher awaits this once the school is populated."""
+        self.seed_error: Exception | None = None
+        """Why the launcher could not populate the school."""
 
     def node(self, name: str) -> DemoNode:
         """Return the node with this name."""

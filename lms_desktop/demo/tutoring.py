@@ -105,6 +105,7 @@ async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
 async def _wait_for_index(student: Session, course: int) -> None:
     total = len(await sources.list_documents(student, course=course))
     started = reported = time.monotonic()
+    deadline = started + INDEX_TIMEOUT_S
     while True:
         state = await tutor.get_tutor_state(student, course=course)
         if state.state == "down" and str(RESTARTING_MESSAGE) not in str(state.message):
@@ -112,7 +113,9 @@ async def _wait_for_index(student: Session, course: int) -> None:
         if state.state == "ready" and state.total >= total:
             break
         now = time.monotonic()
-        if now - started > INDEX_TIMEOUT_S:
+        if state.state == "starting":  # the node ends a worker that is stuck
+            deadline += POLL_S
+        if now > deadline:
             report(_("Indexing is not finished. The tutor uses what it has read so far."), indent=1)
             break
         if now - reported > PROGRESS_S:

@@ -196,6 +196,9 @@ def test_a_failed_step_is_named_and_sets_the_exit_status(tmp_path: Path) -> None
         (tmp_path / "demo-output" / "run-1").rmdir()
         _, errors = finish(demo, 1)
     assert "Step 2 (Publishing the course) failed" in errors
+    (logs,) = tmp_path.glob("tmp/lms-logs-*")
+    assert f"The nodes' logs are in {logs}" in errors
+    assert all((logs / f"{name}-node.log").read_text("utf-8") for name in "ABC")
     assert not list(tmp_path.glob("tmp/lms-demo-*"))
 
 

@@ -72,7 +72,6 @@ class DemoLauncherWindow(QWidget):
         self._requests: dict[str, WindowStep | Detour | None] = {}  # waiting for the school, by username
         self._power_cuts: dict[str, str] = {}  # the computer with which a window closed, by username
         self._seed_step = ""  # empty unless the school is being created
-        self._has_failed = False
         self.watcher = ClusterWatcher(school.nodes)
         self.status = label("", "muted", wrap=True)
         make_reachable(self.status)
@@ -153,7 +152,7 @@ class DemoLauncherWindow(QWidget):
     def _on_seed_error(self, error: Exception) -> bool:
         is_expected = isinstance(error, UserFacingError)
         self._seed_step = ""
-        self._has_failed = True
+        self.school.seed_error = error
         self._requests.clear()
         text = _("The demo cannot continue. {error}").format(error=error if is_expected else "")
         self._show_status(text, "danger")
@@ -229,7 +228,7 @@ class DemoLauncherWindow(QWidget):
 
     def open_as(self, username: str, step: WindowStep | Detour | None = None) -> None:
         """Show a person's window, signed in and at the start of `step`, as soon as that is possible."""
-        if self._has_failed and self._find_person(username) is None:
+        if self.school.seed_error is not None and self._find_person(username) is None:
             self.messages.warning(self.status.text())
         elif not (self._seed_step or any(node.is_alive for node in self.school.nodes)):
             self.messages.warning(_("Every computer is off."), hint=_("Power one on first."))
