@@ -27,7 +27,6 @@ from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
 from lms_desktop.school.people.people import list_people, list_signing_keys_of
-from lms_desktop.school.people.recovery_kit import get_kit
 from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
@@ -108,13 +107,11 @@ class AccessOverview:
     Attributes:
         without_holder: The courses that only the recovery kit can open.
         exposed: The other courses whose key is waiting for a key holder's app to rotate it.
-        needs_kit_registration: The recovery kit can be registered, and never has been.
         was_restored: The user has yet to repeat the changes that a recent restore or recovery undid.
     """
 
     without_holder: Sequence[CourseKeyRow] = ()
     exposed: Sequence[CourseKeyRow] = ()
-    needs_kit_registration: bool = False
     was_restored: bool = False
 
 
@@ -226,14 +223,12 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
 
 
 async def load_access_overview(session: Session) -> AccessOverview:
-    """Load the state of the course keys and the recovery kit."""
+    """Load the state of the course keys, and whether the school has just been restored."""
     was_restored = await needs_restore_notice(session)
     courses = await session.query(list_unsettled_course_keys)
-    (kit,) = await session.query(get_kit)
     return AccessOverview(
         without_holder=[row for row in courses if not row.holders],
         exposed=[row for row in courses if row.holders and row.is_exposed],
-        needs_kit_registration=kit.state.counter == 0,
         was_restored=was_restored,
     )
 

@@ -263,4 +263,4 @@ def _as_repair(
     repair = CourseRepairKeys(
         change.course, generation, change.groups, published.wrap_recovered(key, recovered)
     )
-    return replace(repair, proof=recovery.encryption.sign_xeddsa(repair.proof_message(cluster_id)))
+    return replace(repair, proof=repair.statement(cluster_id).sign(recovery.signing))

@@ -31,6 +31,9 @@ from lms_desktop.trust.keyring import (
     PersonKeys,
     wrap_with_new_passphrase,
 )
+from lms_desktop.trust.statements import (
+    passphrase_change_statement,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +77,8 @@ async def prepare_change(session: Session, *, current: str) -> PreparedChange:
     )
     replacement = ReplacementKeys(keys.signing.public, keys.encryption.public, wrapped, earlier_keys)
     (school,) = await session.query(get_school)
-    proof = keys.signing.sign(replacement.proof_message(session.cluster_id, school.epoch, person, row.key))
+    statement = passphrase_change_statement(session.cluster_id, school.epoch, person, row.key, replacement)
+    proof = statement.sign(keys.signing)
     return PreparedChange(passphrase, PassphraseChange(replacement, proof), session.new_command_id())
 
 

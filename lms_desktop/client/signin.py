@@ -36,6 +36,9 @@ from lms_desktop.trust.keyring import (
     wrap_with_new_passphrase,
 )
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.statements import (
+    acceptance_statement,
+)
 from lms_desktop.trust.wordlist import parse_words, split_words
 from lms_desktop.wire import InvalidDataError
 
@@ -253,8 +256,8 @@ async def open_invitation(
         )
     signing = keys.signing
     encryption = keys.encryption.public
-    claim = people.acceptance_message(school.cluster_id, person.number, signing.public, encryption, wrapped)
-    command = InvitationAccept(person.number, signing.public, encryption, wrapped, signing.sign(claim))
+    statement = acceptance_statement(school.cluster_id, person.number, signing.public, encryption, wrapped)
+    command = InvitationAccept(person.number, signing.public, encryption, wrapped, statement.sign(signing))
     envelope = Envelope(
         invitation.invitation, random_bytes(CLIENT_SESSION_BYTES), 0, command.KIND, command.body()
     ).sign(school.cluster_id, key)

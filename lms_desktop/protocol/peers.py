@@ -33,7 +33,6 @@ from lms_desktop.trust.envelope import (
     SignedAttestation,
 )
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.trust.voter_chain import RawSignature, VoterChain
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
@@ -62,7 +61,6 @@ MAX_ROLLBACK_COUNTS: Final = 64
 MAX_REFERRALS: Final = 8
 PROBE_BYTES: Final = 48 * 1024
 MODEL_CHUNK_BYTES: Final = 1 << 20
-_SNAPSHOT_TAG: Final = domain_tag("snapshot")
 
 Protocol = Annotated[int, Meta(ge=1, le=255)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
@@ -470,10 +468,6 @@ class SnapshotManifest(Record):
     configuration: Configuration
     schema: Hash
     chunks: Annotated[tuple[tuple[Count, Hash], ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
-
-    def message(self, cluster_id: bytes, nonce: bytes) -> bytes:
-        """Return the snapshot's digest as a voter signs it for the guest that chose `nonce`."""
-        return _SNAPSHOT_TAG + cluster_id + nonce + tagged_hash(_SNAPSHOT_TAG, encode(self))
 
 
 class SnapshotOffer(Record):

@@ -52,7 +52,13 @@ class FirstMachine(Record):
 
 
 class Genesis(SignedRecord):
-    """The record that creates a school. The random `salt` distinguishes schools with the same name."""
+    """The record that creates a school.
+
+    Attributes:
+        salt: Random bytes that distinguish schools with the same name.
+        recovery_public: The recovery kit's X25519 key, for which course keys and backups are encrypted.
+        recovery_signing_public: The recovery kit's Ed25519 key.
+    """
 
     TAG = domain_tag("genesis-signature")
     MAX_BYTES = 4096
@@ -64,6 +70,7 @@ class Genesis(SignedRecord):
     administrator: FirstAdministrator
     machine: FirstMachine
     recovery_public: Hash
+    recovery_signing_public: Hash
 
     @property
     def cluster_id(self) -> bytes:
@@ -71,7 +78,7 @@ class Genesis(SignedRecord):
         return tagged_hash(_GENESIS_TAG, self.raw)
 
     @classmethod
-    def create(
+    def create(  # noqa: PLR0913  # one keyword for each field
         cls,
         key: SigningKey,
         *,
@@ -81,6 +88,7 @@ class Genesis(SignedRecord):
         administrator: FirstAdministrator,
         machine: FirstMachine,
         recovery_public: bytes,
+        recovery_signing_public: bytes,
     ) -> Self:
         """Create a genesis record and sign it with the administrator's `key`.
 
@@ -88,7 +96,16 @@ class Genesis(SignedRecord):
             GenesisError: A field is invalid, or `key` is not the administrator's.
         """
         salt = random_bytes(32)
-        genesis = cls(rules_version, salt, school, zone, administrator, machine, recovery_public)
+        genesis = cls(
+            rules_version,
+            salt,
+            school,
+            zone,
+            administrator,
+            machine,
+            recovery_public,
+            recovery_signing_public,
+        )
         try:
             return genesis.sign(b"", key)
         except WireError as error:

@@ -27,8 +27,7 @@ base32 characters. The first four of each group (28 in total) encode the secret 
 fifth is a check character over the group and its position, so a mistyped or misplaced group can be
 identified.
 
-The appointment key, with which a registered recovery kit signs, is Ed25519 from the seed
-BLAKE2b("LMS/v1/recovery-appointment\\0" + secret).
+The recovery kit signs with Ed25519 from the seed BLAKE2b("LMS/v1/recovery-signing\\0" + secret).
 """
 
 import unicodedata
@@ -85,7 +84,7 @@ _INVITATION_TAG = domain_tag("invitation")
 _JOIN_SIGNING_TAG = domain_tag("join-signing")
 _JOIN_CURVE_TAG = domain_tag("join-curve")
 _RECOVERY_TAG = domain_tag("recovery")
-_APPOINTMENT_TAG = domain_tag("recovery-appointment")
+_RECOVERY_SIGNING_TAG = domain_tag("recovery-signing")
 _CHECK_TAG = domain_tag("recovery-check")
 _GROUP_TAG = domain_tag("recovery-group")
 
@@ -395,17 +394,17 @@ def derive_join_keys(token: bytes) -> tuple[SigningKey, CurveKeys]:
 class RecoveryKey:
     """The escrow key that unwraps every course key. It is created with the school and stored offline."""
 
-    __slots__ = ("_secret", "appointment", "encryption")
+    __slots__ = ("_secret", "encryption", "signing")
 
     def __init__(self, secret: bytes) -> None:
         assert len(secret) == RECOVERY_BYTES
         self._secret = secret
         self.encryption = EncryptionKey(tagged_hash(_RECOVERY_TAG, secret))
-        self.appointment = SigningKey(tagged_hash(_APPOINTMENT_TAG, secret))
+        self.signing = SigningKey(tagged_hash(_RECOVERY_SIGNING_TAG, secret))
 
     @classmethod
     def generate(cls) -> "RecoveryKey":
-        """Generate a random recovery key. Its `encryption.public` goes into the genesis record."""
+        """Generate a random recovery key. Both of its public keys go into the genesis record."""
         return cls(random_bytes(RECOVERY_BYTES))
 
     @property

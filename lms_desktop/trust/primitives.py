@@ -1,7 +1,7 @@
 """Cryptographic primitives. This is the only module that imports `nacl`.
 
 Ed25519 signatures, X25519 sealed boxes, XChaCha20-Poly1305 and Argon2id come from libsodium through PyNaCl.
-BLAKE2b and SHA-2 come from hashlib. The system uses a single Ed25519 implementation so that replicas cannot
+BLAKE2b comes from hashlib. The system uses a single Ed25519 implementation so that replicas cannot
 disagree about whether a signature is valid.
 """
 
@@ -32,9 +32,6 @@ AEAD_OVERHEAD: Final = NONCE_BYTES + 16  # bytes added by `encrypt`
 BOX_OVERHEAD: Final = 48  # bytes added by `encrypt_box`: an ephemeral public key and a MAC
 
 _ANY_SCALAR = bytes([1]) * KEY_BYTES
-_FIELD_PRIME = 2**255 - 19
-_XEDDSA_HASH1_PREFIX = b"\xfe" + b"\xff" * 31
-_XEDDSA_NONCE_BYTES = 64
 
 
 def domain_tag(name: str) -> bytes:
@@ -150,38 +147,6 @@ class EncryptionKey(KeyPair):
             return sodium.crypto_box_seal_open(ciphertext, self.public, self.seed)
         except CryptoError as error:
             raise DecryptionError(translatable("Decryption failed: wrong key or altered data.")) from error
-
-    def sign_xeddsa(self, message: bytes, nonce: bytes | None = None) -> bytes:
-        """Return a 64-byte signature that proves possession of this encryption key. Not available on the web.
-
-        This is XEd25519 (Perrin, "The XEdDSA and VXEdDSA Signature Schemes", 2016, section 3). libsodium does
-        all arithmetic on secrets. `nonce` is the specification's Z, and defaults to 64 random bytes.
-        """
-        from nacl import bindings as curve
-
-        def hash_to_scalar(*parts: bytes) -> bytes:
-            return curve.crypto_core_ed25519_scalar_reduce(hashlib.sha512(b"".join(parts)).digest())
-
-        clamped = bytes([self.seed[0] & 248, *self.seed[1:31], self.seed[31] & 127 | 64])  # RFC 7748
-        sign_bit = curve.crypto_scalarmult_ed25519_base_noclamp(clamped)[-1] >> 7
-        private = (clamped, curve.crypto_core_ed25519_scalar_negate(clamped))[sign_bit]
-        public = curve.crypto_scalarmult_ed25519_base_noclamp(private)
-        nonce = random_bytes(_XEDDSA_NONCE_BYTES) if nonce is None else nonce
-        ephemeral = hash_to_scalar(_XEDDSA_HASH1_PREFIX, private, message, nonce)
-        commitment = curve.crypto_scalarmult_ed25519_base_noclamp(ephemeral)
-        challenge = hash_to_scalar(commitment, public, message)
-        product = curve.crypto_core_ed25519_scalar_mul(challenge, private)
-        return commitment + curve.crypto_core_ed25519_scalar_add(ephemeral, product)
-
-
-def verify_xeddsa(public: bytes, message: bytes, signature: bytes) -> bool:
-    """Return whether `signature` is the result of `EncryptionKey.sign_xeddsa` for an X25519 public key."""
-    u = int.from_bytes(public, "little")
-    if len(public) != KEY_BYTES or u >= _FIELD_PRIME - 1:
-        return False
-    # libsodium does not expose the map from Montgomery to Edwards form (RFC 7748, 4.1). Its input is public.
-    y = (u - 1) * pow(u + 1, -1, _FIELD_PRIME) % _FIELD_PRIME
-    return verify_signature(y.to_bytes(KEY_BYTES, "little"), message, signature)
 
 
 def is_valid_encryption_key(public: bytes) -> bool:

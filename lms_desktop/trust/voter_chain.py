@@ -12,7 +12,10 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
-from lms_desktop.trust.primitives import SIGNATURE_BYTES, domain_tag, tagged_hash, verify_signature
+from lms_desktop.trust.primitives import SIGNATURE_BYTES, domain_tag, tagged_hash
+from lms_desktop.trust.statements import (
+    Statement,
+)
 from lms_desktop.wire import Hash, Number, Record, encode
 
 MAX_VOTER_CHANGES: Final = 2048
@@ -25,15 +28,15 @@ VoterKeys = Annotated[tuple[tuple[Number, Hash], ...], Meta(min_length=1, max_le
 
 
 class VoterChange(Record):
-    """The voters from log entry `index` on, with (machine, signature of `message`) from earlier voters."""
+    """The voters from log entry `index` on, with (machine, signature of `statement`) from earlier voters."""
 
     index: Number
     voters: VoterKeys
     signatures: Annotated[tuple[tuple[Number, RawSignature], ...], Meta(max_length=64)] = ()
 
-    def message(self, cluster_id: bytes, epoch_id: bytes) -> bytes:
-        """Return the bytes that earlier voters sign."""
-        return _CHANGE_TAG + cluster_id + epoch_id + encode((self.index, self.voters))
+    def statement(self, cluster_id: bytes, epoch_id: bytes) -> Statement:
+        """Return what earlier voters sign."""
+        return Statement(_CHANGE_TAG + cluster_id + epoch_id + encode((self.index, self.voters)))
 
 
 VoterChain = Annotated[tuple[VoterChange, ...], Meta(max_length=MAX_VOTER_CHANGES)]
@@ -45,12 +48,14 @@ def voter_pin(voters: Iterable[tuple[int, bytes]]) -> bytes:
     return tagged_hash(_PIN_TAG, encode(sorted(voters)))
 
 
-def is_signed_by_majority(voters: VoterKeys, message: bytes, signatures: Iterable[tuple[int, bytes]]) -> bool:
+def is_signed_by_majority(
+    voters: VoterKeys, statement: Statement, signatures: Iterable[tuple[int, bytes]]
+) -> bool:
     """Return whether the (machine, signature) pairs include valid ones from more than half of `voters`."""
     by_machine = dict(signatures)
     keys = dict(voters)
     valid = sum(
-        verify_signature(keys[machine], message, by_machine[machine]) for machine in keys.keys() & by_machine
+        statement.is_signed_by(keys[machine], by_machine[machine]) for machine in keys.keys() & by_machine
     )
     return 2 * valid > len(keys)
 
@@ -72,12 +77,12 @@ def verify_voters(genesis: Genesis, epoch_id: bytes, chain: VoterChain, pin: byt
     trusted = [first]  # The current voters come last, after the larger sets that they shrank from.
     passed_pin = voter_pin(first.voters) == pin
     for change in chain:
-        message = change.message(genesis.cluster_id, epoch_id)
+        statement = change.statement(genesis.cluster_id, epoch_id)
         if not passed_pin and voter_pin(change.voters) == pin:
             trusted = [change]
             passed_pin = True
         elif change.index > trusted[-1].index and any(
-            is_signed_by_majority(earlier.voters, message, change.signatures) for earlier in trusted
+            is_signed_by_majority(earlier.voters, statement, change.signatures) for earlier in trusted
         ):
             trusted = [earlier for earlier in trusted if set(earlier.voters) > set(change.voters)]
             trusted.append(change)

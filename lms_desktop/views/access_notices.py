@@ -1,4 +1,4 @@
-"""The administrator's dashboard banners about course keys, the recovery kit and a recent restore."""
+"""The administrator's dashboard banners about course keys and a recent restore."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from lms_desktop.client.people.access import clear_restore_notice
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.key_holders import CourseKeyRow
-from lms_desktop.views.machines.kit_registration import RegisterKitDialog
 from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import Page
@@ -36,16 +35,6 @@ def build_access_notices(page: Page, access: AccessOverview, reload: Callable[[]
             len(access.exposed),
         )
         banners.append(_courses_banner(page, "dashboard.exposed", text, access.exposed))
-    if access.needs_kit_registration:
-        text = _(
-            "Register the recovery kit, so that the school can continue if no administrator can sign in."
-        )
-        register = button(
-            _("Register ..."),
-            "dashboard.register_kit",
-            on_click=lambda: RegisterKitDialog(page, page.context).open(),
-        )
-        banners.append(Banner(text, "accent", register))
     return banners
 
 

@@ -8,9 +8,12 @@ from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.lifecycle import Lifecycle
 from lms_desktop.node.recovery.notices import EpochNotifier
 from lms_desktop.node.transport.cluster_file import ClusterInfo
-from lms_desktop.school.machines.lifecycle import SchoolRecovery, recovery_message
+from lms_desktop.school.machines.lifecycle import SchoolRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
+from lms_desktop.trust.statements import (
+    recovery_statement,
+)
 from tests.node.log_builder import LedgerReplica, LogBuilder
 
 MACHINE = SigningKey(bytes([5]) * 32)
@@ -22,7 +25,7 @@ def recovery_command(
 ) -> SchoolRecovery:
     curve = CurveKeys(bytes([4]) * 32).public
     facts = MachineRegistration(MACHINE.public, curve, "New", "10.0.0.9", 1, 2, INCARNATION, bytes(32))
-    proof = MACHINE.sign(recovery_message(school.genesis.cluster_id, author, epoch, facts))
+    proof = recovery_statement(school.genesis.cluster_id, author, epoch, facts).sign(MACHINE)
     return SchoolRecovery(epoch, machine, facts, proof)
 
 

@@ -24,9 +24,7 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.grading.grades import GradeDraft
-from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd
-from lms_desktop.school.people import people
 from lms_desktop.school.people.people import InvitationAccept, PersonAdd, Role, WrappedKeysSet
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command, derive_record_id
@@ -43,6 +41,10 @@ from lms_desktop.trust.item_encryption import (
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, SigningKey, tagged_hash
 from lms_desktop.trust.receipts import FileEntry, StorageAttestation, file_commitment
+from lms_desktop.trust.statements import (
+    acceptance_statement,
+    join_statement,
+)
 
 NOW = 1_800_000_000_000
 DUE = NOW + 7 * 86_400_000
@@ -100,6 +102,7 @@ class LogBuilder:
                 self.bytes32(),
             ),
             recovery_public=self.recovery.public,
+            recovery_signing_public=SigningKey(self.recovery.seed).public,
         )
         self.cluster_id = self.genesis.cluster_id
         self.append(EntryType.GENESIS, self.genesis.raw)
@@ -157,14 +160,14 @@ class LogBuilder:
         invitation = SigningKey(self.bytes32())
         keys = self.new_keys()
         self.execute(self.admin, PersonAdd(username.title(), username, role, invitation.public))
-        message = people.acceptance_message(
+        statement = acceptance_statement(
             self.cluster_id, person, keys.signing.public, keys.encryption.public, b"wrapped"
         )
         invitee = self.author(person + 1, invitation)
         self.execute(
             invitee,
             InvitationAccept(
-                person, keys.signing.public, keys.encryption.public, b"wrapped", keys.signing.sign(message)
+                person, keys.signing.public, keys.encryption.public, b"wrapped", statement.sign(keys.signing)
             ),
         )
         self.people[person] = keys
@@ -185,7 +188,7 @@ class LogBuilder:
         facts = MachineRegistration(
             key.public, curve.public, name, "127.0.0.1", 47400, 47401, incarnation, hardware
         )
-        proof = key.sign(machines.join_message(self.cluster_id, number - 1, facts))
+        proof = join_statement(self.cluster_id, number - 1, facts).sign(key)
         self.execute(self.author(number - 1, token), MachineJoin(facts, proof))
         return self.author(number, key)
 

@@ -256,6 +256,7 @@ class ProcessCluster:
             administrator=FirstAdministrator(self.keys.signing.public, self.keys.encryption.public),
             machine=machine.call(GetIdentity()),
             recovery_public=EncryptionKey.generate().public,
+            recovery_signing_public=SigningKey.generate().public,
         )
         commands = (PersonRename(1, "Ada Admin", "ada"), WrappedKeysSet(b"wrapped"), *extra_commands)
         machine.call(CreateSchool(self.genesis.raw, tuple(self.sign(command).raw for command in commands)))

@@ -39,6 +39,7 @@ def make_genesis(
         administrator=administrator,
         machine=machine,
         recovery_public=recovery,
+        recovery_signing_public=bytes([6]) * 32,
     )
 
 

@@ -16,8 +16,8 @@ def keys(*machines: int) -> VoterKeys:
 
 
 def change(index: int, voters: Sequence[int], by: Sequence[int], epoch: bytes = EPOCH) -> VoterChange:
-    message = VoterChange(index, keys(*voters)).message(SCHOOL.cluster_id, epoch)
-    return VoterChange(index, keys(*voters), tuple((signer, KEYS[signer].sign(message)) for signer in by))
+    statement = VoterChange(index, keys(*voters)).statement(SCHOOL.cluster_id, epoch)
+    return VoterChange(index, keys(*voters), tuple((signer, statement.sign(KEYS[signer])) for signer in by))
 
 
 def verify(*chain: VoterChange, pin: Sequence[int] = (2,)) -> VoterKeys | None:

@@ -115,6 +115,7 @@ def deterministic_vectors() -> dict[str, bytes]:
         "token_curve_public": curve.public,
         "recovery_text": RECOVERY.text.encode("ascii"),
         "recovery_public": RECOVERY.encryption.public,
+        "recovery_signing_public": RECOVERY.signing.public,
     }
 
 
@@ -150,6 +151,7 @@ def randomised_vectors() -> dict[str, bytes]:
             KEY.public, READER.public, "pc-01", "10.0.0.1", 47400, 47401, CLIENT_SESSION, bytes(32)
         ),
         recovery_public=RECOVERY.encryption.public,
+        recovery_signing_public=RECOVERY.signing.public,
     )
     return {
         "encrypted_item": item_encryption.encrypt_item(ITEM_KEY, b"note", CONTEXT),

@@ -135,6 +135,7 @@ async def create_school(  # noqa: PLR0913
             administrator=FirstAdministrator(keys.signing.public, keys.encryption.public),
             machine=await link.call(GetIdentity()),
             recovery_public=recovery.encryption.public,
+            recovery_signing_public=recovery.signing.public,
         )
     except GenesisError as error:
         raise InvalidInputError(str(error), hint=_("Shorten the names and try again.")) from error

@@ -1,6 +1,6 @@
 """Register and revoke the recovery kit, and appoint an administrator with it.
 
-The recovery key and the appointment key that is derived from it never leave this process.
+The recovery key and the key pairs that are derived from it never leave this process.
 """
 
 import asyncio
@@ -31,7 +31,6 @@ from lms_desktop.school.people.recovery_kit import (
     KitRevoke,
     KitState,
     get_kit,
-    registration_message,
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
@@ -43,6 +42,9 @@ from lms_desktop.trust.keyring import (
     wrap_person_keys,
 )
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.statements import (
+    kit_registration_statement,
+)
 from lms_desktop.wire import InvalidDataError
 
 
@@ -73,14 +75,12 @@ def sign_with_kit(cluster_id: bytes, recovery: RecoveryKey, principal: int, comm
     envelope = Envelope(
         principal, random_bytes(CLIENT_SESSION_BYTES), 0, command.KIND, encode_command(command)
     )
-    return envelope.sign(cluster_id, recovery.appointment)
+    return envelope.sign(cluster_id, recovery.signing)
 
 
 def build_registration(cluster_id: bytes, recovery: RecoveryKey, state: KitState, author: int) -> KitRegister:
     """Build the command with which the administrator `author` registers the kit."""
-    public = recovery.appointment.public
-    proof = recovery.encryption.sign_xeddsa(registration_message(cluster_id, state, author, public))
-    return KitRegister(state, public, proof)
+    return KitRegister(state, kit_registration_statement(cluster_id, state, author).sign(recovery.signing))
 
 
 async def register_kit(session: Session, *, recovery_key: str) -> WriteResult:

@@ -23,13 +23,15 @@ from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, Admit, Admitted, GetSponsor, Header
-from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration
 from lms_desktop.school.outcomes import outcome_text
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
+from lms_desktop.trust.statements import (
+    join_statement,
+)
 from lms_desktop.wire import decode
 
 CONNECT_TIMEOUT_S = 3.0
@@ -221,7 +223,7 @@ async def _join_through(
         sponsor = await _request_sponsor(client, header)
         facts = MachineRegistration.from_machine(identity.describe(name, *address))
         command = MachineJoin(
-            facts, identity.signing.sign(machines.join_message(cluster_id, sponsor, facts)), laptop
+            facts, join_statement(cluster_id, sponsor, facts).sign(identity.signing), laptop
         )
         envelope = Envelope(sponsor, random_bytes(16), 0, MachineJoin.KIND, command.body()).sign(
             cluster_id, credentials.signing

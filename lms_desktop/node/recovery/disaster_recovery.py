@@ -30,10 +30,13 @@ from lms_desktop.protocol.consensus import Entry, EntryType, HardState
 from lms_desktop.protocol.local import GetRecoveryPreview, MachineProgress, RecoverSchool, RecoveryPreview
 from lms_desktop.protocol.peers import CommittedHead, GetHead
 from lms_desktop.school import rules
-from lms_desktop.school.machines.lifecycle import parse_recovery_entry, recovery_message
+from lms_desktop.school.machines.lifecycle import parse_recovery_entry
 from lms_desktop.school.outcomes import outcome_text
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head
+from lms_desktop.trust.statements import (
+    recovery_statement,
+)
 
 PENDING_RECOVERY_FILE: Final = "pending-recovery"
 APPLY_BATCH_SIZE: Final = 256
@@ -52,7 +55,7 @@ def sign_recovery_proof(ledger: Ledger, identity: MachineIdentity, author: int) 
     """Sign this machine's consent to start the next epoch, for the `SchoolRecovery` by `author`."""
     assert ledger.cluster_id is not None
     info = identity.describe()
-    return identity.signing.sign(recovery_message(ledger.cluster_id, author, ledger.epoch + 1, info))
+    return recovery_statement(ledger.cluster_id, author, ledger.epoch + 1, info).sign(identity.signing)
 
 
 def build_recovery_entry(

@@ -31,6 +31,9 @@ from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.statements import (
+    snapshot_statement,
+)
 from lms_desktop.trust.voter_chain import VoterKeys, is_signed_by_majority, verify_voters
 from lms_desktop.wire import InvalidDataError
 
@@ -160,10 +163,10 @@ class SnapshotInstaller:
     ) -> tuple[SnapshotManifest, set[int]] | None:
         """Return the newest snapshot that a majority of voters has signed, and its likely sources."""
         for manifest in sorted(signatures, key=lambda offered: -offered.position.index):
-            message = manifest.message(self._cluster.cluster_id, nonce)
+            statement = snapshot_statement(self._cluster.cluster_id, nonce, manifest)
             signed = signatures[manifest]
             for voters in voter_sets:
-                if is_signed_by_majority(voters, message, signed.items()):
+                if is_signed_by_majority(voters, statement, signed.items()):
                     return manifest, {*signed, *dict(voters)}
         return None
 

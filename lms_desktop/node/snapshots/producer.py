@@ -34,6 +34,9 @@ from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines.machines import GuestTokenAdd, admits_guests
 from lms_desktop.school.rules import select_int
 from lms_desktop.system import filesystem
+from lms_desktop.trust.statements import (
+    snapshot_statement,
+)
 from lms_desktop.wire import WireError
 
 KEPT_SNAPSHOTS: Final = 2
@@ -267,7 +270,7 @@ class SnapshotProducer:
         if genesis is None or not self._host.alarms.allows(Capability.REPLICATE):
             return None
         signed = tuple(
-            (manifest, key.sign(manifest.message(genesis.cluster_id, request.nonce)))
+            (manifest, snapshot_statement(genesis.cluster_id, request.nonce, manifest).sign(key))
             for manifest in self._manifests
         )
         return SnapshotOffer(genesis.raw, self._voters.chain(), signed, bool(self._waiting or self._running))

@@ -19,7 +19,9 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.protocol.peers import GetVoterChain
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.system import filesystem
-from lms_desktop.trust.primitives import verify_signature
+from lms_desktop.trust.statements import (
+    Statement,
+)
 from lms_desktop.trust.voter_chain import MAX_VOTER_CHANGES, VoterChain, VoterChange
 from lms_desktop.wire import WireError, decode, encode
 
@@ -81,14 +83,14 @@ class VoterHistory:
         if not change.voters or (self._changes and self._changes[-1].voters == change.voters):
             return
         if self._host.machine in self._signers(len(self._changes)):
-            signature = self._me.identity.signing.sign(self._message(change))
+            signature = self._statement(change).sign(self._me.identity.signing)
             change = replace(change, signatures=((self._host.machine, signature),))
         self._changes.append(change)
         self._merge(tuple(saved for saved in self._saved if saved.index == index))
         self._ticks = self._next_sync_tick = 0
 
-    def _message(self, change: VoterChange) -> bytes:
-        return change.message(self._me.cluster.cluster_id, self._me.cluster.epoch_id)
+    def _statement(self, change: VoterChange) -> Statement:
+        return change.statement(self._me.cluster.cluster_id, self._me.cluster.epoch_id)
 
     def _signers(self, offset: int) -> dict[int, bytes]:
         earlier = self._changes[max(0, offset - SIGNING_SETS) : offset]
@@ -110,7 +112,7 @@ class VoterHistory:
             signers = self._signers(offset)
             for machine, signature in dict(offered[change.index]).items():
                 is_new = machine in signers and machine not in known
-                if is_new and verify_signature(signers[machine], self._message(change), signature):
+                if is_new and self._statement(change).is_signed_by(signers[machine], signature):
                     known[machine] = signature
             self._changes[offset] = replace(change, signatures=tuple(sorted(known.items())))
 

@@ -22,11 +22,14 @@ from lms_desktop.school.people.recovery_kit import require_recovery_signature
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import CommandContext, RuleResult, require, rule
 from lms_desktop.school.schema import Database, length_range
-from lms_desktop.trust.primitives import AEAD_OVERHEAD, SEED_BYTES, SIGNATURE_BYTES, domain_tag, tagged_hash
+from lms_desktop.trust.primitives import AEAD_OVERHEAD, SEED_BYTES, SIGNATURE_BYTES
+from lms_desktop.trust.statements import (
+    Statement,
+    key_repair_statement,
+)
 from lms_desktop.wire import encode
 
 MAX_RECOVERED_KEYS = 256
-_REPAIR_TAG = domain_tag("key-repair")
 
 
 class CourseRotateKey(CourseSetStaff):
@@ -42,17 +45,17 @@ class CourseRepairKeys(CourseSetStaff):
 
     Attributes:
         recovered: The output of `CourseKey.wrap_recovered`. Group keys follow from these course keys.
-        proof: The recovery key's XEdDSA signature of `proof_message`. Without it, whoever forged a key could
+        proof: The recovery kit's signature of `statement`. Without it, whoever forged a key could
             declare it repaired, and apps would rewrap earlier work for it.
     """
 
     recovered: Annotated[bytes, length_range(0, AEAD_OVERHEAD + MAX_RECOVERED_KEYS * SEED_BYTES)] = b""
     proof: Annotated[bytes, length_range(0, SIGNATURE_BYTES)] = b""
 
-    def proof_message(self, cluster_id: bytes) -> bytes:
+    def statement(self, cluster_id: bytes) -> Statement:
         """Return what the recovery key signs, which covers every other field."""
         fields = (self.course, self.generation, self.groups, self.recovered)
-        return tagged_hash(_REPAIR_TAG, cluster_id, encode(fields))
+        return key_repair_statement(cluster_id, encode(fields))
 
 
 class GroupIdRow(Row):
@@ -205,7 +208,7 @@ def _apply_course_rotate_key(db: Database, command: CourseRotateKey, ctx: Comman
     N_("{who} repaired the keys of “{course}” with the recovery kit, and updated its staff ({people})."),
 )
 def _apply_course_repair_keys(db: Database, command: CourseRepairKeys, ctx: CommandContext) -> RuleResult:
-    require_recovery_signature(db, command.proof_message(ctx.cluster_id), command.proof)
+    require_recovery_signature(db, command.statement(ctx.cluster_id), command.proof)
     result = apply_course_set_staff(db, command, ctx)
     for owner in (command.course, *(row.group for row in list_group_ids(db, command.course))):
         db.execute("UPDATE school_key_generations SET is_repaired = 1 WHERE owner = ?", (owner,))

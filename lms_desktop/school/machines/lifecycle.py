@@ -12,7 +12,6 @@ from lms_desktop.school.machines.machines import (
     RulesVersion,
     add_machine,
     common_rules_version,
-    identity_bytes,
     machine_public_keys,
     require_unused_curve_key,
     retire_machine,
@@ -53,8 +52,11 @@ from lms_desktop.school.schema import (
     validate_field,
 )
 from lms_desktop.trust.envelope import Envelope, decode_payload
-from lms_desktop.trust.genesis import FirstMachine, Genesis
-from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.trust.genesis import Genesis
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.statements import (
+    recovery_statement,
+)
 from lms_desktop.wire import InvalidDataError, WireError, decode
 
 DEFAULT_IDLE_MINUTES: Final = 10
@@ -84,7 +86,7 @@ class SchoolRecovery(Command):
 
     Attributes:
         machine: The epoch's only initial voter: an existing machine, or the next principal ID for a new one.
-        proof: That machine's signature of `recovery_message`.
+        proof: That machine's signature of `recovery_statement`.
         retained_machines: Other machines that remain members. All the rest are retired.
     """
 
@@ -136,15 +138,6 @@ DEFAULT_SAFETY_MESSAGE: Final = N_(
 """Shown to a student at risk if the school has not set its own message."""
 
 
-_RECOVERY_TAG = b"LMS/v1/restart\0"
-
-
-def recovery_message(cluster_id: bytes, author: int, epoch: int, info: FirstMachine) -> bytes:
-    """Return the message that the new epoch's first voter signs in `SchoolRecovery`."""
-    numbers = author.to_bytes(8, "big") + epoch.to_bytes(8, "big")
-    return tagged_hash(_RECOVERY_TAG, cluster_id, numbers, identity_bytes(info))
-
-
 class RecoveryEntryError(InvalidDataError):
     """A log entry that should start an epoch does not contain a valid `SchoolRecovery`."""
 
@@ -180,6 +173,7 @@ CREATE TABLE IF NOT EXISTS school_settings (
     name TEXT NOT NULL,
     zone TEXT NOT NULL,
     recovery BLOB NOT NULL,
+    recovery_signing BLOB NOT NULL,
     rules_version INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     student_pins INTEGER NOT NULL,
@@ -340,8 +334,8 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         require(keys == (info.signing_public, info.curve_public), Outcome.EPOCH_OUT_OF_ORDER)
     for machine in command.retained_machines:
         require(machine_public_keys(db, machine) is not None, Outcome.UNKNOWN_MACHINE)
-    message = recovery_message(ctx.cluster_id, ctx.author, command.epoch, info)
-    require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
+    statement = recovery_statement(ctx.cluster_id, ctx.author, command.epoch, info)
+    require(statement.is_signed_by(info.signing_public, command.proof), Outcome.BAD_KEY_PROOF)
     retained = {command.machine, *command.retained_machines}
     for (machine,) in db.execute("SELECT machine FROM school_machines ORDER BY machine").fetchall():
         if machine not in retained:
@@ -414,6 +408,7 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
         name=genesis.school,
         zone=genesis.zone,
         recovery=genesis.recovery_public,
+        recovery_signing=genesis.recovery_signing_public,
         rules_version=genesis.rules_version,
         timestamp=timestamp,
         student_pins=0,

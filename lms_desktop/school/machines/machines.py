@@ -46,7 +46,9 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.genesis import FirstMachine
-from lms_desktop.trust.primitives import tagged_hash, verify_signature
+from lms_desktop.trust.statements import (
+    join_statement,
+)
 
 Incarnation = Annotated[bytes, length_range(16)]
 RulesVersion = Annotated[int, Meta(ge=1, le=1_000_000)]
@@ -85,7 +87,7 @@ class TokenRevoke(Command):
 
 
 class MachineJoin(Command):
-    """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`.
+    """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_statement`.
 
     A ``laptop`` leaves the building, so only an administrator can make it a storage node. A frozen computer,
     whose system disk is reset at every reboot, also joins with this flag.
@@ -129,19 +131,6 @@ class GuestTokenAdd(Command):
     signing: PublicKey
     curve: PublicKey
     expires: Timestamp
-
-
-_JOIN_TAG = b"LMS/v1/join\0"
-
-
-def join_message(cluster_id: bytes, token: int, info: FirstMachine) -> bytes:
-    """Return the message that a machine signs in `MachineJoin` as proof of possession of its key."""
-    return tagged_hash(_JOIN_TAG, cluster_id, token.to_bytes(8, "big"), identity_bytes(info))
-
-
-def identity_bytes(info: FirstMachine) -> bytes:
-    """Concatenate the fixed-length fields that identify a machine: keys, hardware hash and incarnation."""
-    return info.signing_public + info.curve_public + info.hardware + info.incarnation
 
 
 register_tables("""
@@ -294,8 +283,8 @@ def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext)
     info = command.info
     require_unused_signing_key(db, info.signing_public)
     require_unused_curve_key(db, info.curve_public)
-    message = join_message(ctx.cluster_id, ctx.author, info)
-    require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
+    statement = join_statement(ctx.cluster_id, ctx.author, info)
+    require(statement.is_signed_by(info.signing_public, command.proof), Outcome.BAD_KEY_PROOF)
     require(not is_guest or _count_other_guests(db, info, ctx) < limits.MAX_GUESTS, Outcome.TOKEN_EXHAUSTED)
     db.execute(
         "UPDATE school_tokens SET used = used + 1, rules = ?, reported_at = ? WHERE token = ?",

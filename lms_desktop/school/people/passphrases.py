@@ -24,12 +24,14 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, PublicKey, Signature, length_range
-from lms_desktop.trust.primitives import domain_tag, is_valid_encryption_key, tagged_hash, verify_signature
-from lms_desktop.wire import Record, encode
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.statements import (
+    passphrase_change_statement,
+)
+from lms_desktop.wire import Record
 
 MAX_EARLIER_KEYS_BYTES = 16_384
 """Fits the keys of about 500 passphrase changes. A reset starts again with none."""
-_CHANGE_TAG = domain_tag("passphrase-change")
 
 
 class ReplacementKeys(Record):
@@ -44,13 +46,9 @@ class ReplacementKeys(Record):
     wrapped: WrappedKeysBytes
     earlier_keys: Annotated[bytes, length_range(1, MAX_EARLIER_KEYS_BYTES)]
 
-    def proof_message(self, cluster_id: bytes, epoch: int, person: int, replaces: int) -> bytes:
-        """Return what the new signing key signs. `replaces` is the generation of the person's old keys."""
-        return tagged_hash(_CHANGE_TAG, cluster_id, encode((epoch, person, replaces, self)))
-
 
 class PassphraseChange(Command):
-    """Replace the author's keys. ``proof`` is the new signing key's signature of their `proof_message`."""
+    """Replace the author's keys. ``proof`` is the new key's signature of `passphrase_change_statement`."""
 
     keys: ReplacementKeys
     proof: Signature
@@ -69,8 +67,8 @@ def _apply_passphrase_change(db: Database, command: PassphraseChange, ctx: Comma
     epoch = select_int(db, "SELECT max(epoch) FROM school_epochs")
     sql = "SELECT key, first_key FROM school_people WHERE person = ?"
     replaces, first_key = db.execute(sql, (ctx.author,)).fetchone()
-    message = keys.proof_message(ctx.cluster_id, epoch, ctx.author, replaces)
-    require(verify_signature(keys.signing, message, command.proof), Outcome.BAD_KEY_PROOF)
+    statement = passphrase_change_statement(ctx.cluster_id, epoch, ctx.author, replaces, keys)
+    require(statement.is_signed_by(keys.signing, command.proof), Outcome.BAD_KEY_PROOF)
     keep_wrapped_keys(db, ctx.author)
     key = register_person_keys(db, ctx.author, keys.signing, keys.encryption, ctx.timestamp)
     db.execute(

@@ -48,7 +48,10 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.school.years import course_finished_sql
-from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.statements import (
+    acceptance_statement,
+)
 from lms_desktop.wire import MAX_ARRAY_ITEMS, decode
 
 
@@ -111,7 +114,7 @@ class PersonInvite(Command):
 class InvitationAccept(Command):
     """Publish a person's newly generated keys. Signed by the invitation, which this uses up.
 
-    ``proof`` is the new signing key's signature of `acceptance_message`.
+    ``proof`` is the new signing key's signature of `acceptance_statement`.
     """
 
     person: Number
@@ -147,16 +150,6 @@ class PersonRename(Command):
     sort_name: SortName = b""
     departure: Departure = 0
     student_number: StudentNumber = ""
-
-
-_ACCEPTANCE_TAG = b"LMS/v1/accept\0"
-
-
-def acceptance_message(
-    cluster_id: bytes, person: int, signing: bytes, encryption: bytes, wrapped: bytes
-) -> bytes:
-    """Return the message that a new signing key signs in `InvitationAccept` as proof of possession."""
-    return tagged_hash(_ACCEPTANCE_TAG, cluster_id, person.to_bytes(8, "big"), signing, encryption, wrapped)
 
 
 class InvitationState(IntEnum):
@@ -429,8 +422,10 @@ def _apply_invitation_accept(db: Database, command: InvitationAccept, ctx: Comma
     _require_active(db, person)
     require_unused_signing_key(db, command.signing)
     require(is_valid_encryption_key(command.encryption), Outcome.INVALID)
-    message = acceptance_message(ctx.cluster_id, person, command.signing, command.encryption, command.wrapped)
-    require(verify_signature(command.signing, message, command.proof), Outcome.BAD_KEY_PROOF)
+    statement = acceptance_statement(
+        ctx.cluster_id, person, command.signing, command.encryption, command.wrapped
+    )
+    require(statement.is_signed_by(command.signing, command.proof), Outcome.BAD_KEY_PROOF)
     _close_invitations(db, person, InvitationState.USED, ctx)
     key = register_person_keys(db, person, command.signing, command.encryption, ctx.timestamp)
     db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, person))

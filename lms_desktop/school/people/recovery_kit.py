@@ -1,8 +1,8 @@
 """The recovery kit as a signer, with which a school that has lost its administrators appoints a new one.
 
-The kit's *appointment key* is derived from its secret, and nodes store only the public half. It has no power
-until an administrator registers it. Each command here names the `KitState` that it was made for and advances
-that state, so it cannot be replayed, even after a backup is restored.
+The genesis record has the kit's public signing key. The kit can be the author of a command only while it is
+registered: set-up registers it, and an administrator can revoke it. Each command here names the `KitState`
+that it was made for and advances that state, so it cannot be replayed, even after a backup is restored.
 """
 
 from lms_desktop.i18n import N_
@@ -32,11 +32,11 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Number, PublicKey, Signature, Username
-from lms_desktop.trust.primitives import domain_tag, is_valid_encryption_key, tagged_hash, verify_xeddsa
-from lms_desktop.wire import Count, Record, encode
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.statements import Statement, kit_registration_statement
+from lms_desktop.wire import Count, Record
 
 MAX_EVENTS_PER_KIND = 10
-_REGISTRATION_TAG = domain_tag("kit-registration")
 
 
 class KitState(Record):
@@ -60,12 +60,11 @@ class KitRegister(Command):
     """Let the recovery kit appoint administrators and restore backups (administrators).
 
     Attributes:
-        proof: The recovery key's XEdDSA signature of `registration_message`. Without it, someone who stole an
-            administrator's passphrase could register a key of their own as a back door.
+        proof: The kit's signature of `kit_registration_statement`. It shows that the administrator has the
+            kit, so that a lost kit cannot be registered again.
     """
 
     state: KitState
-    appointment_key: PublicKey
     proof: Signature
 
 
@@ -125,15 +124,13 @@ CREATE TABLE IF NOT EXISTS school_kit_events (
 """)
 
 
-def registration_message(cluster_id: bytes, state: KitState, author: int, appointment_key: bytes) -> bytes:
-    """Return the message that the recovery key signs in `KitRegister`."""
-    return tagged_hash(_REGISTRATION_TAG, cluster_id, encode((state, author, appointment_key)))
+def require_recovery_signature(db: Database, statement: Statement, signature: bytes) -> None:
+    """Reject the command unless the recovery kit signed `statement`. The kit need not be registered."""
+    require(statement.is_signed_by(_kit_signing_key(db), signature), Outcome.BAD_KEY_PROOF)
 
 
-def require_recovery_signature(db: Database, message: bytes, signature: bytes) -> None:
-    """Reject the command unless the recovery key of the genesis record signed `message`."""
-    (recovery,) = db.execute("SELECT recovery FROM school_settings").fetchone()
-    require(verify_xeddsa(recovery, message, signature), Outcome.BAD_KEY_PROOF)
+def _kit_signing_key(db: Database) -> bytes:
+    return bytes(db.execute("SELECT recovery_signing FROM school_settings").fetchone()[0])
 
 
 def registered_kit(db: Database) -> int | None:
@@ -159,7 +156,7 @@ def get_kit(db: Database) -> list[KitRow]:
 
 @query
 def list_kit_events(db: Database, since: int) -> list[KitEventRow]:
-    """Return the events after `since` (Unix time in ms), newest first, without a registration at set-up.
+    """Return the events after `since` (Unix time in ms), newest first, without the registration at set-up.
 
     Each kind has its own limit, so that repeated registrations cannot hide an appointment.
     """
@@ -167,7 +164,7 @@ def list_kit_events(db: Database, since: int) -> list[KitEventRow]:
         SELECT e.*, p.name FROM (
             SELECT *, row_number() OVER (PARTITION BY kind ORDER BY counter DESC) AS age
             FROM school_kit_events
-            WHERE timestamp > ? AND (counter > 1 OR timestamp > (SELECT timestamp FROM school_settings))
+            WHERE timestamp > ? AND counter > 1
         ) e JOIN school_people p ON p.person = e.person
         WHERE e.age <= ? ORDER BY e.counter DESC"""
     return fetch_rows(KitEventRow, db.execute(sql, (since, MAX_EVENTS_PER_KIND)))
@@ -192,14 +189,16 @@ def _add_event(db: Database, command: Command, kit: int | None, person: int, ctx
 def _apply_kit_register(db: Database, command: KitRegister, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     _require_state(db, command.state)
-    public = command.appointment_key
-    message = registration_message(ctx.cluster_id, command.state, ctx.author, public)
-    require_recovery_signature(db, message, command.proof)
+    statement = kit_registration_statement(ctx.cluster_id, command.state, ctx.author)
+    require_recovery_signature(db, statement, command.proof)
     known = _find_kit(db)
-    if known is None or known.public != public:
+    if known is None:
+        public = _kit_signing_key(db)
         require_unused_signing_key(db, public)
-    kit = add_principal(db, PrincipalKind.KIT, None) if known is None else known.number
-    db.execute("UPDATE school_principals SET public = ?, active = 1 WHERE number = ?", (public, kit))
+        kit = add_principal(db, PrincipalKind.KIT, public)
+    else:
+        kit = known.number
+        db.execute("UPDATE school_principals SET active = 1 WHERE number = ?", (kit,))
     _add_event(db, command, kit, ctx.author, ctx)
     return RuleResult((kit,), Changes.PEOPLE)
 

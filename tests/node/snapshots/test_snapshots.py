@@ -35,6 +35,9 @@ from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
+from lms_desktop.trust.statements import (
+    snapshot_statement,
+)
 from lms_desktop.trust.voter_chain import voter_pin
 from lms_desktop.wire import WireError
 from tests.node.endpoints import Endpoint, connect_all, now_ms
@@ -231,7 +234,9 @@ async def test_one_voter_cannot_forge_a_snapshot(lab: SnapshotLab) -> None:
     forged = structs.replace(manifest, chunks=tuple((len(chunk), rows.hash_chunk(chunk)) for chunk in chunks))
 
     def offer(_: object, request: GetSnapshotOffer) -> SnapshotOffer:
-        signature = lab.school.machines[4].sign(forged.message(lab.school.cluster_id, request.nonce))
+        signature = snapshot_statement(lab.school.cluster_id, request.nonce, forged).sign(
+            lab.school.machines[4]
+        )
         return structs.replace(honest, snapshots=((forged, signature),) * 2)
 
     lab.running[4].endpoint.transport.on_request(GetSnapshotOffer, offer)

@@ -15,6 +15,9 @@ from lms_desktop.school.machines.machines import (
     TokenRevoke,
 )
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.trust.statements import (
+    join_statement,
+)
 from tests.school.first_week import add_guest_room
 from tests.school.world import ADMIN, DAY, MACHINE_A, NEXT_RULES_VERSION, World, seed, signing_key_for
 
@@ -23,7 +26,7 @@ def join(world: World, token: int, name: str, hardware_name: str) -> MachineJoin
     """Build the join command of a freshly reset machine: new keys on the same hardware."""
     key, curve, hardware = signing_key_for(name), seed(name + " curve"), seed(hardware_name)
     facts = MachineRegistration(key.public, curve, name, "10.0.0.9", 5501, 5502, bytes(16), hardware)
-    return MachineJoin(facts, key.sign(machines.join_message(world.genesis.cluster_id, token, facts)))
+    return MachineJoin(facts, join_statement(world.genesis.cluster_id, token, facts).sign(key))
 
 
 def active(world: World) -> list[str]:

@@ -16,7 +16,6 @@ from lms_desktop.school.machines.lifecycle import (
     is_unsupported_upgrade,
     list_epochs,
     next_rules_version,
-    recovery_message,
     shift_timestamps_back,
 )
 from lms_desktop.school.machines.machines import MachineAddress, MachineUpdate
@@ -25,6 +24,10 @@ from lms_desktop.school.schema import CommandError
 from lms_desktop.school.submissions import submission_status
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from lms_desktop.trust.genesis import FirstMachine
+from lms_desktop.trust.statements import (
+    Statement,
+    recovery_statement,
+)
 from tests.school.first_week import FirstWeek
 from tests.school.world import (
     ADMIN,
@@ -198,8 +201,8 @@ def test_proof_is_bound_to_cluster_administrator_and_epoch(change: str) -> None:
     key = signing_key_for("z").public
     facts = FirstMachine(key, key, "Z", "10.0.0.9", 1, 2, bytes(16), key)
 
-    def proof(fields: dict[str, object]) -> bytes:
-        return recovery_message(
+    def proof(fields: dict[str, object]) -> Statement:
+        return recovery_statement(
             fields["cluster"],  # type: ignore[arg-type]
             fields["author"],  # type: ignore[arg-type]
             fields["epoch"],  # type: ignore[arg-type]
@@ -215,7 +218,7 @@ def test_recovery_proof_matches_test_vector() -> None:
         bytes([n]) * size for n, size in ((1, 32), (2, 32), (3, 32), (4, 16))
     )
     machine = FirstMachine(signing, curve, "Z", "10.0.0.9", 1, 2, incarnation, hardware)
-    assert recovery_message(*school, 2, machine).hex() == (
+    assert recovery_statement(*school, 2, machine).message.hex() == (
         "25a7be31dc7f0d2481d830b05564cd896f582e01288ce1e3149d61f9150d7699"
     )
 

@@ -8,8 +8,9 @@ from lms_desktop.school.courses.key_holders import CourseRepairKeys
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, Role
 from lms_desktop.school.people.recovery_kit import MAX_EVENTS_PER_KIND, KitRevoke, get_kit, list_kit_events
+from lms_desktop.school.rules import get_principal
 from lms_desktop.trust.keyring import RecoveryKey
-from tests.school.world import ADMIN, Classroom, World, make_generation, seed
+from tests.school.world import ADMIN, Classroom, World, make_generation
 
 
 def revoke(world: World) -> KitRevoke:
@@ -31,14 +32,24 @@ def test_appointed_administrator_replaces_the_only_one_and_every_step_is_audited
     world.accept(appointment.person, PersonSetActive(ADMIN, False))
 
 
-def test_administrator_without_the_kit_cannot_register_a_key() -> None:
+def test_administrator_without_the_kit_cannot_register_it() -> None:
     world = World()
     thief = world.add_person("thief", Role.ADMINISTRATOR)
     genuine = world.make_registration()
     own = build_registration(world.genesis.cluster_id, RecoveryKey.generate(), genuine.state, thief)
     assert world.reject(thief, own) is Outcome.BAD_KEY_PROOF
     assert world.reject(thief, genuine) is Outcome.BAD_KEY_PROOF
-    assert world.reject(ADMIN, replace(genuine, appointment_key=seed("own"))) is Outcome.BAD_KEY_PROOF
+    world.accept(ADMIN, genuine)
+    revoke(world)
+    replayed = replace(genuine, state=get_kit(world.db)[0].state)
+    assert world.reject(ADMIN, replayed) is Outcome.BAD_KEY_PROOF
+
+
+def test_registered_kit_signs_with_the_key_in_the_genesis_record() -> None:
+    world = World()
+    kit = get_principal(world.db, world.register_kit())
+    assert kit is not None
+    assert kit.public == world.genesis.recovery_signing_public
 
 
 def test_revoked_kit_signs_nothing_until_it_is_registered_anew() -> None:

@@ -25,6 +25,9 @@ from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.errors import InvalidKeyError
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.primitives import encrypt_box
+from lms_desktop.trust.statements import (
+    acceptance_statement,
+)
 from tests.school.world import (
     ADMIN,
     MACHINE_A,
@@ -78,6 +81,7 @@ def test_genesis_with_newer_rules_requires_update() -> None:
         administrator=first.administrator,
         machine=first.machine,
         recovery_public=seed("recovery"),
+        recovery_signing_public=first.recovery_signing_public,
     )
     with pytest.raises(CommandError, match="Update it on this computer"):
         lifecycle.validate_genesis(newer)
@@ -245,10 +249,10 @@ def test_small_order_encryption_key_is_rejected(world: World, encryption: bytes)
     with pytest.raises(InvalidKeyError):
         encrypt_box(encryption, b"item key")
     person, invitation = world.invite("Ann Lee", "ann", Role.STUDENT)
-    message = people.acceptance_message(
+    statement = acceptance_statement(
         world.genesis.cluster_id, person, signing_key_for("ann").public, encryption, b"wrapped"
     )
-    keys = (signing_key_for("ann").public, encryption, b"wrapped", signing_key_for("ann").sign(message))
+    keys = (signing_key_for("ann").public, encryption, b"wrapped", statement.sign(signing_key_for("ann")))
     context = rules.CommandContext(99, world.now, invitation, bytes(16), 0, world.genesis.cluster_id)
     command = InvitationAccept(person, *keys)
     assert rules.apply_command(world.db, command.KIND, command.body(), context).code == Outcome.INVALID
