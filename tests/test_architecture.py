@@ -117,6 +117,40 @@ def may_import(path: str, name: str) -> bool:
     return path.startswith(tuple(allowed))
 
 
+PRIMITIVES = "lms_desktop.trust.primitives"
+# What other packages may import from it: key types, sizes, random IDs and the tags of signed records.
+SHARED_PRIMITIVES = re.compile(
+    r"CurveKeys|EncryptionKey|SigningKey|is_valid_encryption_key|\w+_(BYTES|OVERHEAD)|random_bytes|domain_tag"
+)
+# Plain hashes from hashlib stay available everywhere, for file checksums and cache keys.
+PRIMITIVE_CALL = re.compile(
+    r"\.decrypt_box\b|signing\.sign\(|\bStatement\(|\bhmac\.(new|digest|HMAC)\b|from hmac import"
+    r"|\b(pbkdf2_hmac|scrypt)\(|\bblake2[bs]\(.*\bkey="
+)
+
+
+def primitives_used_by(source: str) -> Iterator[str]:
+    """Yield each import or call with which a module could build a cryptographic construction of its own."""
+    yield from (match[0] for match in PRIMITIVE_CALL.finditer(source))
+    if "primitives" not in source:
+        return
+    for node in statements(ast.parse(source)):
+        if isinstance(node, ast.ImportFrom) and node.module == PRIMITIVES:
+            yield from (each.name for each in node.names if not SHARED_PRIMITIVES.fullmatch(each.name))
+        elif isinstance(node, ast.Import | ast.ImportFrom):
+            yield from (each.name for each in node.names if each.name in (PRIMITIVES, "primitives"))
+
+
+def test_only_the_trust_package_uses_cryptographic_primitives() -> None:
+    uses = [
+        (path_in_package(module), name)
+        for module in MODULES
+        for name in primitives_used_by(module.read_text("utf-8"))
+    ]
+    assert {"encrypt", "keyed_hash", "verify_signature", ".decrypt_box"} <= {name for _, name in uses}
+    assert [(path, name) for path, name in uses if not path.startswith("trust/")] == []
+
+
 def test_nothing_imports_from_a_test_module() -> None:
     """Shared helpers belong in `tests/support/`, or in a helper module beside the tests that use them.
 

@@ -25,12 +25,9 @@ from lms_desktop import wire
 from lms_desktop.client.errors import CannotDecryptError, ClientError, FileWriteError, InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
-from lms_desktop.trust.item_encryption import pad, unpad
-from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
+from lms_desktop.trust.local_keys import LocalAutosaveKey
 from lms_desktop.wire import InvalidDataError, Number, Record, WireError, decode, encode, required_version
 
-_KEY_TAG = domain_tag("draft-key")
-_NAME_TAG = domain_tag("draft-name")
 _SPARE_SUFFIX = ".spare"
 MAX_AUTOSAVE_BYTES = 4 << 20
 """Maximum ciphertext size. Fits the file list of the largest submission, including local paths."""
@@ -224,13 +221,12 @@ class _AutosaveFiles:
 
     def __init__(self, folder: Path, secret: bytes) -> None:
         self._folder = folder
-        self._key = keyed_hash(secret, _KEY_TAG)
-        self._key_id = keyed_hash(self._key, _KEY_TAG).hex()[:8]
+        self._key = LocalAutosaveKey(secret)
         self._skipped: set[Path] = set()
         self.problems: list[ClientError] = []
 
     def write(self, name: str, autosave: Record | None) -> None:
-        ciphertext = encrypt(self._key, pad(encode((name, autosave, required_version(autosave)))), b"")
+        ciphertext = self._key.encrypt(encode((name, autosave, required_version(autosave))))
         if len(ciphertext) > MAX_AUTOSAVE_BYTES:
             raise InvalidInputError(
                 _("This text is too long to autosave."),
@@ -269,7 +265,7 @@ class _AutosaveFiles:
 
     def names(self) -> list[str]:
         names = []
-        for path in sorted(self._folder.glob(f"{self._key_id}-*.draft"))[:MAX_AUTOSAVES]:
+        for path in sorted(self._folder.glob(f"{self._key.id}-*.draft"))[:MAX_AUTOSAVES]:
             try:
                 if (autosave := self._read(path)) is not None:
                     names.append(autosave.name)
@@ -300,7 +296,7 @@ class _AutosaveFiles:
         autosave = earlier._read(source)
         if autosave is None or self._read(target) not in (None, autosave):
             return False
-        filesystem.write_atomically(target, encrypt(self._key, pad(encode(autosave)), b""))
+        filesystem.write_atomically(target, self._key.encrypt(encode(autosave)))
         if source.with_suffix(_SPARE_SUFFIX).exists():
             filesystem.replace(source.with_suffix(_SPARE_SUFFIX), target.with_suffix(_SPARE_SUFFIX))
         filesystem.remove(source)
@@ -310,7 +306,7 @@ class _AutosaveFiles:
         unique = (
             path for path in self._folder.glob("*.draft") if not path.with_suffix(_SPARE_SUFFIX).exists()
         )
-        key_ids = {path.name.partition("-")[0] for path in unique} - {self._key_id}
+        key_ids = {path.name.partition("-")[0] for path in unique} - {self._key.id}
         for marker in (self._folder / f"{key_id}.reported" for key_id in key_ids):
             if not marker.exists():
                 text = _("Text autosaved here before your passphrase was reset cannot be opened.")
@@ -323,8 +319,8 @@ class _AutosaveFiles:
                     marker.touch()
 
     def _path(self, name: str) -> Path:
-        digest = keyed_hash(self._key, _NAME_TAG, name.encode()).hex()[:32]
-        return self._folder / f"{self._key_id}-{digest}.draft"
+        digest = self._key.hide_name(name)
+        return self._folder / f"{self._key.id}-{digest}.draft"
 
     def _read_supported(self, path: Path) -> _AutosaveFile | None:
         autosave = self._read(path)
@@ -338,7 +334,7 @@ class _AutosaveFiles:
             return None
         with contextlib.suppress(InvalidDataError):
             if path.stat().st_size <= MAX_AUTOSAVE_BYTES:
-                plaintext = unpad(decrypt(self._key, filesystem.read(path), b""))
+                plaintext = self._key.decrypt(filesystem.read(path))
                 autosave = decode(_AutosaveFile, plaintext, limit=MAX_AUTOSAVE_BYTES)
                 if self._path(autosave.name) == path:
                     return autosave

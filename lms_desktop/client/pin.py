@@ -5,6 +5,7 @@ from the PIN is stored or sent. This protects against someone at the keyboard, b
 process memory can brute-force the PIN.
 """
 
+from contextlib import suppress
 from itertools import pairwise
 from typing import Final
 
@@ -12,22 +13,12 @@ from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.text.folding import fold_digits
 from lms_desktop.trust.keyring import PersonKeys
-from lms_desktop.trust.primitives import (
-    SEED_BYTES,
-    EncryptionKey,
-    SigningKey,
-    decrypt,
-    domain_tag,
-    encrypt,
-    keyed_hash,
-    random_bytes,
-)
+from lms_desktop.trust.local_keys import PinWrappedKeys
 from lms_desktop.wire import InvalidDataError
 
 PIN_LENGTH_RANGE: Final = (4, 8)
 """Minimum and maximum number of digits."""
 MAX_PIN_ATTEMPTS: Final = 5
-_TAG = domain_tag("pin")
 
 
 class PinLock:
@@ -35,9 +26,7 @@ class PinLock:
 
     def __init__(self, digits: str, keys: PersonKeys) -> None:
         _check_strength(fold_digits(digits))
-        self._salt = random_bytes(32)
-        self._ciphertext = encrypt(self._derive_key(digits), keys.signing.seed + keys.encryption.seed, b"")
-        self._earlier_keys = keys.wrap_earlier()
+        self._wrapped: PinWrappedKeys | None = PinWrappedKeys(fold_digits(digits), keys)
         self._attempts_left = MAX_PIN_ATTEMPTS
 
     def unlock(self, digits: str) -> PersonKeys:
@@ -46,17 +35,14 @@ class PinLock:
         Raises:
             SignInError: The PIN is wrong. The last failed attempt discards the keys.
         """
-        try:
-            seeds = decrypt(self._derive_key(digits), self._ciphertext, b"") if not self.is_exhausted else b""
-        except InvalidDataError:
-            seeds = b""
-        if seeds:
-            self._attempts_left = MAX_PIN_ATTEMPTS
-            keys = PersonKeys(SigningKey(seeds[:SEED_BYTES]), EncryptionKey(seeds[SEED_BYTES:]))
-            return keys.with_earlier(self._earlier_keys)
+        if self._wrapped is not None:
+            with suppress(InvalidDataError):
+                keys = self._wrapped.unwrap(fold_digits(digits))
+                self._attempts_left = MAX_PIN_ATTEMPTS
+                return keys
         self._attempts_left = max(self._attempts_left - 1, 0)
         if self.is_exhausted:
-            self._ciphertext = b""
+            self._wrapped = None
             raise SignInError(
                 _("Too many incorrect attempts. Your PIN has been removed."), hint=_("Enter your passphrase.")
             )
@@ -71,9 +57,6 @@ class PinLock:
     def is_exhausted(self) -> bool:
         """Whether all attempts have been used."""
         return self._attempts_left == 0
-
-    def _derive_key(self, digits: str) -> bytes:
-        return keyed_hash(self._salt, _TAG, fold_digits(digits).encode())
 
 
 def is_pin(typed: str) -> bool:

@@ -30,7 +30,6 @@ from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
 from lms_desktop.school.courses.courses import list_groups, list_key_generations
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, list_drafts
-from lms_desktop.school.courses.embargo import embargo_id, embargo_secret, mask_key
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
@@ -54,6 +53,7 @@ from lms_desktop.school.records import (
     record_label,
 )
 from lms_desktop.school.schema import AttachedBlob, derive_record_id
+from lms_desktop.trust.embargo import embargo_id, embargo_secret, wrap_embargoed_key
 from lms_desktop.trust.item_encryption import generate_item_key
 
 MAX_CONTENT_BYTES = 60_000
@@ -215,7 +215,7 @@ async def prepare_save(  # noqa: PLR0913
         key = generate_item_key()
         context = command_id.context(content.TYPE, course, assignment)
         item = encrypt_item(content, context, staff=staff, student=reader, item_key=key)
-        disclosed_key = key if secret is None else mask_key(key, secret, item.commitment)
+        disclosed_key = key if secret is None else wrap_embargoed_key(key, secret, item.commitment)
         return command(
             content.TYPE,
             course,

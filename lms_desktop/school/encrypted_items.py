@@ -118,7 +118,7 @@ EVERYONE = 0
 EMBARGOED = -1
 """The special recipient ID of an item that becomes public when its draft is published.
 
-Until then, the item's key is masked. See `courses.embargo`.
+Until then, the item's key is encrypted under a secret of the draft. See `courses.embargo`.
 """
 
 register_tables(f"""

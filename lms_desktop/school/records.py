@@ -66,9 +66,9 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import (
+    ERASED_HASH,
     AttachedBlob,
     Command,
-    ContentHash,
     Database,
     Erasable,
     FileSize,
@@ -81,7 +81,9 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.school.year_archives import archive_year_sql
+from lms_desktop.trust.embargo import EMBARGOED_KEY_BYTES
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
+from lms_desktop.trust.primitives import KEY_BYTES
 from lms_desktop.wire import Record
 
 MAX_RECORDS_PER_COMMAND = 300
@@ -258,6 +260,9 @@ class GroupItemKey(Record):
     wrapped_key: ErasableWrappedKey
 
 
+DisclosedKey = Annotated[bytes, length_range(KEY_BYTES, EMBARGOED_KEY_BYTES), Erasable(ERASED_HASH)]
+
+
 class RecordSave(Command):
     """Save a version of a record (course staff, as its type allows).
 
@@ -269,7 +274,7 @@ class RecordSave(Command):
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
         edited_at: When the edit was made. The save is dropped if a later edit by the same author arrived
             first.
-        embargo: The `embargo_id` of a draft's secret, with which ``disclosed_key`` is masked.
+        embargo: The `embargo_id` of a draft's secret, under which ``disclosed_key`` is encrypted.
         parts: The IDs of the scanned pages that this version contains or refers to, or of the term report
             that it repeats. They are not encrypted, because rules check them.
     """
@@ -285,7 +290,7 @@ class RecordSave(Command):
     content: EncryptedItem
     blob: AttachedBlob | None = None
     groups: Annotated[tuple[GroupItemKey, ...], length_range(0, limits.MAX_GROUPS)] = ()
-    disclosed_key: ContentHash | None = None
+    disclosed_key: DisclosedKey | None = None
     linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
     linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
     edited_at: Timestamp | None = None

@@ -19,7 +19,7 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
-from lms_desktop.trust.primitives import tagged_hash
+from lms_desktop.trust.hashes import hash_command_id
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, WireError, added_fields, as_array, decode, encode
 
 Value = int | str | bytes | bool | None | tuple["Value", ...]
@@ -356,8 +356,6 @@ def _strip_defaults(value: object) -> object:
 
 # --- Record IDs ---
 
-_RECORD_ID_TAG = b"LMS/v1/reference\0"
-
 
 @lru_cache(maxsize=1)  # A rule asks for the same ID several times.
 def derive_record_id(author: int, client_session: bytes, seq: int) -> int:
@@ -367,7 +365,7 @@ def derive_record_id(author: int, client_session: bytes, seq: int) -> int:
     another, and encrypted items can be bound to it. Accidental collisions are negligible, and deliberate ones
     are rejected on apply. Principals are numbered sequentially on apply instead.
     """
-    digest = tagged_hash(_RECORD_ID_TAG, author.to_bytes(8, "big"), client_session, seq.to_bytes(8, "big"))
+    digest = hash_command_id(author, client_session, seq)
     return (int.from_bytes(digest[:8], "big") >> 1) or 1
 
 

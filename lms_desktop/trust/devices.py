@@ -23,6 +23,7 @@ from lms_desktop.trust.primitives import (
     decrypt,
     domain_tag,
     encrypt,
+    encrypt_box,
     keyed_hash,
     random_bytes,
     tagged_hash,
@@ -144,8 +145,9 @@ class PairingCode:
         """Encrypt a device's secret."""
         return encrypt(self._wrapping_key, device.secret, b"")
 
-    def unwrap(self, wrapped: bytes) -> DeviceKey:
-        """Decrypt the output of `wrap`. Raises `InvalidDataError` for another code."""
+    def open_answer(self, answer: bytes, recipient: EncryptionKey) -> DeviceKey:
+        """Decrypt a `PairingClaim.answer`. Raises `InvalidDataError` for another code or recipient."""
+        wrapped = recipient.decrypt_box(answer)
         return DeviceKey(decrypt(self._wrapping_key, wrapped, b""))
 
 
@@ -182,3 +184,7 @@ class PairingClaim(SignedRecord):
 
     code: Hash
     recipient: Hash
+
+    def answer(self, offer: PairingOffer) -> bytes:
+        """Encrypt the offer's wrapped secret to `recipient`. Raises `InvalidKeyError` if that is invalid."""
+        return encrypt_box(self.recipient, offer.wrapped_secret)

@@ -83,6 +83,7 @@ _EARLIER_TAG = domain_tag("earlier-keys")
 _INVITATION_TAG = domain_tag("invitation")
 _JOIN_SIGNING_TAG = domain_tag("join-signing")
 _JOIN_CURVE_TAG = domain_tag("join-curve")
+_NOTICE_TAG = domain_tag("restart-notice")
 _RECOVERY_TAG = domain_tag("recovery")
 _RECOVERY_SIGNING_TAG = domain_tag("recovery-signing")
 _CHECK_TAG = domain_tag("recovery-check")
@@ -386,6 +387,11 @@ def derive_join_keys(token: bytes) -> tuple[SigningKey, CurveKeys]:
             f"A join token must be {TOKEN_BYTES} bytes, not {len(token)}. Ask for a new provisioning file."
         )
     return SigningKey(tagged_hash(_JOIN_SIGNING_TAG, token)), CurveKeys(tagged_hash(_JOIN_CURVE_TAG, token))
+
+
+def notice_keys(cluster_id: bytes) -> CurveKeys:
+    """Derive the cluster-wide CURVE key pair for sending notices. Anyone with the cluster ID can."""
+    return CurveKeys(tagged_hash(_NOTICE_TAG, cluster_id))
 
 
 # --- Recovery key ---

@@ -5,7 +5,6 @@ publishing or copying a text therefore needs no work on its images.
 """
 
 import asyncio
-from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
@@ -17,10 +16,8 @@ from lms_desktop.school.courses.images import ImageUpload, list_image_uploads
 from lms_desktop.school.limits import MAX_IMAGE_BYTES
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.markdown import image_url, read_image_url
-from lms_desktop.trust.primitives import NONCE_BYTES, decrypt, domain_tag, encrypt, keyed_hash
+from lms_desktop.trust.images import decrypt_image, encrypt_image
 from lms_desktop.wire import InvalidDataError
-
-_IMAGE_TAG: Final = domain_tag("image")
 
 
 async def store_image(session: Session, course: int, data: bytes) -> str:
@@ -51,9 +48,7 @@ async def store_image(session: Session, course: int, data: bytes) -> str:
             _("This image is damaged, too large or in an unsupported format."),
             hint=_("Choose a PNG or JPEG file."),
         )
-    key = await asyncio.to_thread(keyed_hash, session.keys.encryption.seed, _IMAGE_TAG, image)
-    # The key depends on the plaintext, so the fixed nonce is never used for two messages.
-    ciphertext = await asyncio.to_thread(encrypt, key, image, _IMAGE_TAG, bytes(NONCE_BYTES))
+    key, ciphertext = await asyncio.to_thread(encrypt_image, session.keys.encryption, image)
     manifest = await upload_files(session.link, (), trailer=ciphertext)
     if not await session.query(list_image_uploads, manifest):
         await session.send(ImageUpload(course or None, manifest, len(ciphertext)), label=_("Image"))
@@ -71,6 +66,6 @@ async def read_image(session: Session, url: str) -> bytes:
     size = min((await get_manifest(session.link, manifest)).total_size, MAX_IMAGE_BYTES)
     chunks = [chunk async for chunk in StoredFiles(session.link, manifest, None, ()).read_range(0, size)]
     try:
-        return await asyncio.to_thread(decrypt, key, b"".join(chunks), _IMAGE_TAG)
+        return await asyncio.to_thread(decrypt_image, key, b"".join(chunks))
     except InvalidDataError as error:
         raise hash_mismatch_error() from error

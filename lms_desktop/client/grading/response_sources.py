@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Final, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 from msgspec import structs
 
@@ -29,11 +29,7 @@ from lms_desktop.school.paper.decisions import ScriptDecision
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
-from lms_desktop.trust.primitives import domain_tag, keyed_hash
-from lms_desktop.wire import encode
-
-_MARK_TAG: Final = domain_tag("quiz-mark")
-_SLOT_BYTES: Final = 6
+from lms_desktop.trust.quizzes import derive_mark_slot
 
 C = TypeVar("C", bound=RecordContent)
 
@@ -86,7 +82,7 @@ class AttemptSource:
         The slot is derived from the response's content. The mark therefore applies to the same response in
         other versions of the attempt, but never to a changed response.
         """
-        return _mark_slot(self.version.save.key, structs.replace(response, locale=""))
+        return derive_mark_slot(self.version.save.key, structs.replace(response, locale=""))
 
     def encode_review(
         self, key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool
@@ -131,7 +127,7 @@ class ScriptSource:
         either changes.
         """
         pages = self.answers[response.item].origin.pages
-        return _mark_slot(self.secret, (self.script.seed, pages, response))
+        return derive_mark_slot(self.secret, (self.script.seed, pages, response))
 
     def encode_review(
         self, key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool
@@ -141,10 +137,6 @@ class ScriptSource:
 
 
 ResponseSource = AttemptSource | ScriptSource
-
-
-def _mark_slot(key: bytes, marked: object) -> int:
-    return int.from_bytes(keyed_hash(key, _MARK_TAG, encode(marked))[:_SLOT_BYTES])
 
 
 class UnscoredReason(Enum):

@@ -70,7 +70,7 @@ async def claim_pairing(
     try:
         key = PairingCode(code, cluster_id)
         claim = PairingClaim(key.signing.public, recipient.public).sign(cluster_id, key.signing)
-        return key.unwrap(recipient.decrypt_box(await call(ClaimPairing(claim.raw))))
+        return key.open_answer(await call(ClaimPairing(claim.raw)), recipient)
     except InvalidDataError as error:
         raise SignInError(
             _("This pairing link is not valid."), hint=_("Check the link, or scan the QR code again.")

@@ -24,9 +24,8 @@ from lms_desktop.protocol.latest_values import GetValues
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.schema import Timestamp
-from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES, LatestValue, Slot
-from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt
+from lms_desktop.trust.quizzes import decrypt_attempt_value, encrypt_attempt_value
 from lms_desktop.wire import Count, InvalidDataError, Record, WireError, decode, encode
 
 RETENTION_S: Final = 14 * 86_400
@@ -35,7 +34,6 @@ PRACTICE_RETENTION_S: Final = 3_600
 UPLOADS_TOPIC: Final = "quiz-uploads"
 """Lists the blobs of uploaded files. It is a separate value, so that typed answers never wait for a file."""
 MAX_ANCESTORS: Final = 32
-_TAG: Final = domain_tag("attempt-value")
 
 
 class AttemptValue(Record):
@@ -55,7 +53,7 @@ class AttemptValue(Record):
 
     def encrypt(self, key: bytes, min_size: int = 0) -> bytes:
         """Pad the value to at least `min_size` bytes and encrypt it with the attempt's key."""
-        return encrypt(key, pad(encode(self), min_size), _TAG + self.TOPIC.encode())
+        return encrypt_attempt_value(key, self.TOPIC, encode(self), min_size)
 
 
 class AttemptAnswers(AttemptValue):
@@ -159,9 +157,7 @@ V = TypeVar("V", bound=AttemptValue)
 
 def decrypt_value(value: LatestValue, key: bytes, kind: type[V]) -> V:
     """Decrypt a value of an attempt. Raises `InvalidDataError` if it is malformed or has another key."""
-    return decode(
-        kind, unpad(decrypt(key, value.ciphertext, _TAG + kind.TOPIC.encode())), limit=MAX_VALUE_BYTES
-    )
+    return decode(kind, decrypt_attempt_value(key, kind.TOPIC, value.ciphertext), limit=MAX_VALUE_BYTES)
 
 
 def distinct_saves(

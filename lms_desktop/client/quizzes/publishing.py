@@ -3,7 +3,6 @@
 import asyncio
 import secrets
 from dataclasses import dataclass
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -45,13 +44,14 @@ from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAn
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent, RecordRow, list_records
 from lms_desktop.school.schema import ERASED_HASH, AttachedBlob
-from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
-from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
+from lms_desktop.trust.item_encryption import generate_item_key
+from lms_desktop.trust.quizzes import (
+    attempt_seed,
+    decrypt_questions,
+    encrypt_questions,
+    questions_fingerprint,
+)
 from lms_desktop.wire import InvalidDataError, decode, encode
-
-_CONTENT_TAG: Final = domain_tag("quiz-content")
-_SEED_TAG: Final = domain_tag("attempt-seed")
-_FINGERPRINT_TAG: Final = domain_tag("question-set")
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -68,7 +68,7 @@ class QuestionSet:
 
     def seed(self, student: int, number: int) -> bytes:
         """Return the seed of a student's attempt, which they cannot choose."""
-        return keyed_hash(self.content_key, _SEED_TAG, encode((student, number)))
+        return attempt_seed(self.content_key, student, number)
 
     @property
     def fingerprint(self) -> bytes:
@@ -76,7 +76,7 @@ class QuestionSet:
 
         Print runs store it, to show which questions their copies have.
         """
-        return keyed_hash(self.content_key, _FINGERPRINT_TAG)
+        return questions_fingerprint(self.content_key)
 
     def with_every_question(self) -> "QuestionSet":
         """Return a copy whose random draws take their whole pools."""
@@ -166,7 +166,7 @@ async def _encrypt_quiz(
     prompts = key.content()
     settings = key.settings
     questions = await asyncio.to_thread(
-        lambda: encrypt(content_key, pad(encode(key if settings.practice else prompts)), _CONTENT_TAG)
+        lambda: encrypt_questions(content_key, encode(key if settings.practice else prompts))
     )
     definition = QuizDefinition(
         settings,
@@ -275,7 +275,7 @@ async def load_student_questions(session: Session, quiz: QuizRow) -> QuestionSet
     chunks = [chunk async for chunk in StoredFiles(session.link, quiz.manifest, None, ()).read_range(0, size)]
 
     def read() -> QuestionSet:
-        plaintext = unpad(decrypt(content_key, b"".join(chunks), _CONTENT_TAG))
+        plaintext = decrypt_questions(content_key, b"".join(chunks))
         if quiz.settings.practice:
             return _questions_with_answers(plaintext, content_key, quiz.settings)
         with as_update_required():

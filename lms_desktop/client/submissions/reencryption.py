@@ -25,6 +25,7 @@ from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.school.submissions.receipt_verification import get_claim
 from lms_desktop.school.submissions.submissions import Submission, list_student_submissions
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, envelope_hash
+from lms_desktop.trust.hashes import hash_stranded_submission
 from lms_desktop.trust.item_encryption import (
     ENCRYPTED_CHUNK_BYTES,
     EncryptionContext,
@@ -34,10 +35,9 @@ from lms_desktop.trust.item_encryption import (
     unwrap_item_key,
 )
 from lms_desktop.trust.keyring import PersonKeys
-from lms_desktop.trust.primitives import EncryptionKey, domain_tag, keyed_hash
+from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.wire import InvalidDataError, decode
 
-_COPY_TAG = domain_tag("reencrypted-submission")
 _STRANDING_OUTCOMES = (Outcome.WRONG_GENERATION, Outcome.BAD_SIGNATURE)
 
 
@@ -97,7 +97,7 @@ def unwrap_original_key(keys: PersonKeys, item: EncryptedItem, context: Encrypti
 
 def _copy_id(key: EncryptionKey, envelope: Envelope) -> CommandRef:
     """Return the same ID on every computer, so that at most one copy is accepted."""
-    digest = keyed_hash(key.seed, _COPY_TAG, envelope.raw)
+    digest = hash_stranded_submission(key, envelope.raw)
     return CommandRef(envelope.author, digest[:CLIENT_SESSION_BYTES], 0)
 
 

@@ -51,7 +51,8 @@ from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.system.limited_process import HAS_SUBPROCESSES
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
-from lms_desktop.trust.primitives import EncryptionKey, domain_tag, keyed_hash
+from lms_desktop.trust.local_keys import working_copy_id, working_copy_key
+from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.wire import InvalidDataError
 
 if HAS_SUBPROCESSES:
@@ -65,8 +66,6 @@ _FOLDER_REMAINS = "."
 
 The file's other lines are hashes of the folder's files, and of the names of those that were left open.
 """
-_FOLDER_TAG = domain_tag("working-copy")
-_FOLDER_KEY_TAG = domain_tag("working-copy-key")
 
 _lock = threading.RLock()
 log = logging.getLogger(__name__)
@@ -124,7 +123,7 @@ class LateSaves:
 def locate(session: Session, source: bytes, title: str = "") -> Path:
     """Return the user's folder for the files that `source` identifies. If it is new, it includes `title`."""
     oldest_key = session.keys.decryption_keys[-1]  # Folders keep their names when the passphrase changes.
-    digest = keyed_hash(oldest_key.seed, _FOLDER_TAG, source).hex()[:12]
+    digest = working_copy_id(oldest_key, source)
     name = f"{portable_name(title, max_bytes=30)}-{digest}" if title else digest
     existing = next(_vaults(session.private_dir).glob(f"{PREFIX}*{digest}"), None)
     return session.private_dir / (existing.name if existing else PREFIX + name)
@@ -200,7 +199,7 @@ def mark_stored(folder: Path, hashes: Mapping[str, bytes]) -> None:
 def folder_key(user_key: EncryptionKey, folder: Path) -> EncryptionKey:
     """Derive a key that opens only this working copy. It is the same on every computer."""
     digest = folder.name.removesuffix(_LATE_SUFFIX).rpartition("-")[2]
-    return EncryptionKey(keyed_hash(user_key.seed, _FOLDER_KEY_TAG, digest.encode()))
+    return working_copy_key(user_key, digest)
 
 
 def use_folder_key(folder: Path, seed: bytes) -> None:

@@ -20,7 +20,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.trust.devices import PairingClaim, PairingOffer
 from lms_desktop.trust.envelope import Envelope, encode_payload
-from lms_desktop.trust.primitives import encrypt_box, is_valid_encryption_key
+from lms_desktop.trust.primitives import is_valid_encryption_key
 
 _POLL_INTERVAL_S: Final = 0.1
 
@@ -108,7 +108,7 @@ class PairingService:
             await self._commit(held.grant)
             if held.recipient in (None, claim.recipient):
                 held.recipient = claim.recipient
-                return encrypt_box(claim.recipient, held.offer.wrapped_secret)
+                return claim.answer(held.offer)
         raise PeerError(
             "pairing_expired",
             translatable("This pairing code has expired or has been used. Get a new one at school."),

@@ -39,14 +39,13 @@ from lms_desktop.trust.envelope import (
     envelope_hash,
     erase_payload,
 )
+from lms_desktop.trust.hashes import hash_erased_payload
 from lms_desktop.trust.item_encryption import encrypted_size
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 MAX_SCAN_ENTRIES: Final = 4096
 """Limits one scan for purges to a few tens of milliseconds."""
 _READ_BYTES: Final = 1 << 20
-_ERASED_FORM_TAG: Final = domain_tag("remains")
 
 
 class ErasableLog(Protocol):
@@ -139,7 +138,7 @@ class LogHistory:
             erased = self._erased_form(entry or fetched[index])
             if erased is not None:
                 self._erased_payloads[index] = encode(erased)
-                digests[index] = erased.kind, tagged_hash(_ERASED_FORM_TAG, self._erased_payloads[index])
+                digests[index] = erased.kind, hash_erased_payload(self._erased_payloads[index])
         self._unerased |= fetched.keys()  # The write-ahead log may still have their rows.
         return digests
 

@@ -21,15 +21,14 @@ from lms_desktop.node.errors import KeyFileError
 from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import FirstMachine
-from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes, tagged_hash
+from lms_desktop.trust.hashes import hash_hardware, hash_mac_address
+from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 
 KEY_FILE = "machine.key"
 FORMAT_MARKER = "format-2"
 """An empty file that shows the key file's format to the accounts that cannot read it."""
 _FORMAT = 2
 _UNPUBLISHED_FORMAT = 1
-_MAC_HASH_DOMAIN = b"LMS/v1/hardware-trait\0"
-_HARDWARE_ID_DOMAIN = b"LMS/v1/hardware\0"
 _log = logging.getLogger(__name__)
 
 
@@ -61,9 +60,7 @@ class MachineIdentity:
 
         Falls back to locally administered MAC addresses, as on a virtual machine, and then to the public key.
         """
-        return tagged_hash(
-            _HARDWARE_ID_DOMAIN, *(self.mac_hashes or _hash_macs(_mac_addresses()) or (self.signing.public,))
-        )
+        return hash_hardware(*(self.mac_hashes or _hash_macs(_mac_addresses()) or (self.signing.public,)))
 
     def describe(self, name: str = "", host: str = "", port: int = 0, files_port: int = 0) -> FirstMachine:
         """Return this machine's public keys, identifiers and given address, for registering it."""
@@ -216,7 +213,7 @@ def _mac_addresses() -> list[str]:
 
 
 def _hash_macs(macs: Iterable[str]) -> tuple[bytes, ...]:
-    return tuple(tagged_hash(_MAC_HASH_DOMAIN, mac.encode("ascii")) for mac in macs)
+    return tuple(hash_mac_address(mac.encode("ascii")) for mac in macs)
 
 
 def _read(path: Path) -> MachineIdentity:

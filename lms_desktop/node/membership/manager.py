@@ -18,7 +18,6 @@ from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.membership import guest
 from lms_desktop.node.raft.configuration import MemberStatus, next_configuration
 from lms_desktop.node.raft.replication import PeerStatus
-from lms_desktop.node.recovery.notices import notice_keys
 from lms_desktop.node.replication.gossip import Gossip, PeerReport
 from lms_desktop.node.transport.authenticator import AllowList
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine, save_cluster_info
@@ -31,6 +30,7 @@ from lms_desktop.school.machines.machines import MachineAddress
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope, encode_payload
+from lms_desktop.trust.keyring import notice_keys
 from lms_desktop.trust.primitives import random_bytes
 
 REFRESH_TICKS = 30

@@ -23,13 +23,12 @@ from lms_desktop.node.storage.segment_files import SEGMENTS_DIR
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.system import filesystem
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_provisioning_file
 
 MARKER_FILE: Final = "archive-pending"
 RESYNC_FOLDER: Final = "resync"
 ARCHIVE_PREFIX: Final = "before"
 REJOIN_PERMIT_FILE: Final = "rejoin-permit"
-_REJOIN_TAG: Final = domain_tag("join-again")
 _log = logging.getLogger(__name__)
 
 
@@ -55,7 +54,7 @@ def consume_rejoin_permit(folder: Path, provisioning: bytes) -> bool:
 
 
 def _permit_for(provisioning: bytes) -> bytes:
-    return tagged_hash(_REJOIN_TAG, provisioning).hex().encode("ascii")
+    return hash_provisioning_file(provisioning).hex().encode("ascii")
 
 
 def schedule_rejoin(folder: Path) -> None:

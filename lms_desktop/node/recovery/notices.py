@@ -33,16 +33,10 @@ from lms_desktop.school.machines.lifecycle import SchoolRecovery, list_epochs, p
 from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.school.people.recovery_kit import registered_kit
 from lms_desktop.trust.envelope import Envelope, decode_payload, encode_payload, envelope_hash
-from lms_desktop.trust.primitives import CurveKeys, domain_tag, tagged_hash
+from lms_desktop.trust.keyring import notice_keys
 
 REQUEST_TIMEOUT_S: Final = 3.0
-_KEY_TAG: Final = domain_tag("restart-notice")
 _log = logging.getLogger(__name__)
-
-
-def notice_keys(cluster_id: bytes) -> CurveKeys:
-    """Derive the cluster-wide CURVE key pair for sending notices."""
-    return CurveKeys(tagged_hash(_KEY_TAG, cluster_id))
 
 
 class NoticeSender:

@@ -11,10 +11,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.node.snapshots.rows import hash_chunk
 from lms_desktop.protocol.peers import SnapshotManifest
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.system import filesystem
+from lms_desktop.trust.hashes import hash_snapshot_chunk
 from lms_desktop.wire import decode, encode
 
 SNAPSHOTS_DIR: Final = "snapshots"
@@ -38,7 +38,7 @@ def write_snapshot(
             for chunk in chunks:
                 if stop.is_set():
                     return None
-                written.append((file.write(chunk), hash_chunk(chunk)))
+                written.append((file.write(chunk), hash_snapshot_chunk(chunk)))
             manifest = replace(manifest, chunks=tuple(written))
             length = file.write(encode(manifest))
             file.write(length.to_bytes(_LENGTH_BYTES))

@@ -30,6 +30,7 @@ from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
 from lms_desktop.trust.genesis import Genesis
+from lms_desktop.trust.hashes import hash_snapshot_chunk
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.statements import (
     snapshot_statement,
@@ -236,7 +237,7 @@ class SnapshotInstaller:
                 if error.code != "busy":
                     unreachable.add(machine)
                 return None
-            if chunk is not None and rows.hash_chunk(chunk) == manifest.chunks[number][1]:
+            if chunk is not None and hash_snapshot_chunk(chunk) == manifest.chunks[number][1]:
                 sources.difference_update(unreachable)
                 sources.add(machine)
                 return chunk

@@ -12,7 +12,7 @@ import msgpack
 
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.storage.database import insert_all
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_snapshot_schema
 from lms_desktop.wire import WireError, encode
 
 CHUNK_BYTES: Final = 256 << 10
@@ -20,18 +20,11 @@ CHUNK_BYTES: Final = 256 << 10
 SMALL_CHUNKS: Final = 4096
 LARGE_CHUNK_BYTES: Final = 1 << 20
 """The size of the chunks after the first `SMALL_CHUNKS`, so that a manifest's 16,384 chunks hold 14 GB."""
-_CHUNK_TAG: Final = domain_tag("snapshot-chunk")
-_SCHEMA_TAG: Final = domain_tag("snapshot-schema")
-
-
-def hash_chunk(chunk: bytes) -> bytes:
-    """Return the hash by which a manifest names a chunk."""
-    return tagged_hash(_CHUNK_TAG, chunk)
 
 
 def hash_schema(db: sqlite3.Connection) -> bytes:
     """Return a hash that differs between program versions with different tables."""
-    return tagged_hash(_SCHEMA_TAG, encode(tables.read_schema(db)))
+    return hash_snapshot_schema(encode(tables.read_schema(db)))
 
 
 def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:

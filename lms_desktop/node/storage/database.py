@@ -18,7 +18,7 @@ from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.storage import migrations
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.system import filesystem
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_hard_state
 from lms_desktop.wire import decode, encode
 
 LEDGER_FILE = "ledger.db"
@@ -89,7 +89,6 @@ _COLUMNS: Final = (
     "boot FROM node_boot",
     "program FROM written_by",
 )
-_STATE_TAG: Final = domain_tag("raft-state")
 
 
 def connect(path: Path) -> sqlite3.Connection:
@@ -261,7 +260,7 @@ def _insert_sql(table: str, columns: int, rows: int) -> str:
 def write_hard_state(db: sqlite3.Connection, state: HardState) -> None:
     """Store the hard state and its hash in the open transaction."""
     encoded = encode(state)
-    db.execute("UPDATE raft_state SET state = ?, hash = ?", (encoded, tagged_hash(_STATE_TAG, encoded)))
+    db.execute("UPDATE raft_state SET state = ?, hash = ?", (encoded, hash_hard_state(encoded)))
 
 
 def read_hard_state(db: sqlite3.Connection) -> HardState:
@@ -271,7 +270,7 @@ def read_hard_state(db: sqlite3.Connection) -> HardState:
         sqlite3.DatabaseError: It is missing or does not match its hash.
     """
     row = db.execute("SELECT state, hash FROM raft_state").fetchone()
-    if row is None or tagged_hash(_STATE_TAG, row[0]) != row[1]:
+    if row is None or hash_hard_state(row[0]) != row[1]:
         raise corruption_error("the hard state is corrupt")
     return decode(HardState, row[0])
 

@@ -30,13 +30,13 @@ from lms_desktop.protocol.consensus import (
     encode_configuration,
 )
 from lms_desktop.trust.envelope import next_head
-from lms_desktop.trust.primitives import HASH_BYTES, domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_segment_row
+from lms_desktop.trust.primitives import HASH_BYTES
 from lms_desktop.wire import encode
 
 ENTRY_COLUMNS: Final = "idx, term, type, timestamp, payload, head"
 """The `raft_log` columns, in the order of `Entry`'s fields."""
 IndexedConfigurations = Sequence[tuple[int, Configuration]]
-_ROW_TAG: Final = domain_tag("raft-segment")
 
 
 class SegmentStore:
@@ -319,7 +319,7 @@ class SegmentStore:
 
 
 def _row_hash(row: Sequence[int | bytes], history: Sequence[tuple[int, bytes]]) -> bytes:
-    return tagged_hash(_ROW_TAG, encode((*row, history)))
+    return hash_segment_row(encode((*row, history)))
 
 
 def _index_filename(number: int) -> str:

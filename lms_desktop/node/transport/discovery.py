@@ -21,13 +21,11 @@ from zeroconf import IPVersion, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from lms_desktop.node.machine.runtime import cancel_and_wait
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_advertised_key, hash_advertised_school
 
 SERVICE_TYPE: Final = "_lms-desktop._tcp.local."
 RESOLVE_TIMEOUT_MS: Final = 3_000
 MAX_CONCURRENT_RESOLVES: Final = 512
-_CLUSTER_TAG: Final = domain_tag("discovery-school")
-_KEY_TAG: Final = domain_tag("discovery-key")
 _log = logging.getLogger(__name__)
 
 
@@ -44,7 +42,7 @@ class DiscoveredPeer:
 
 def key_fingerprint(cluster_id: bytes, curve_public: bytes) -> str:
     """Return the 16 hex digits that are advertised in place of a CURVE public key."""
-    return tagged_hash(_KEY_TAG, cluster_id, curve_public)[:8].hex()
+    return hash_advertised_key(cluster_id, curve_public)[:8].hex()
 
 
 class Discovery:
@@ -57,7 +55,7 @@ class Discovery:
     def __init__(self, cluster_id: bytes, on_discovered: Callable[[DiscoveredPeer], None]) -> None:
         self._cluster_id = cluster_id
         self._on_discovered = on_discovered
-        self._cluster_hash = tagged_hash(_CLUSTER_TAG, cluster_id)[:8].hex()
+        self._cluster_hash = hash_advertised_school(cluster_id)[:8].hex()
         self._interface: str | None = None
         self._zeroconf: AsyncZeroconf | None = None
         self._browser: AsyncServiceBrowser | None = None

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_active_course, require_instructor
-from lms_desktop.school.courses.embargo import embargo_secret, lift_embargo
+from lms_desktop.school.courses.embargo import lift_embargo
 from lms_desktop.school.courses.plan import clear_plan_record, require_plan_id, set_plan_record
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.encrypted_items import (
@@ -65,11 +65,10 @@ from lms_desktop.school.schema import (
     encode_compact,
     length_range,
 )
+from lms_desktop.trust.embargo import embargo_secret
+from lms_desktop.trust.hashes import hash_scheduled_content
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.wire import Record, encode
-
-_COMMITMENT_TAG = domain_tag("planned")
 
 StorageNodeKeys = Annotated[
     tuple[WrappedKey, ...], length_range(0, limits.MAX_SCHEDULE_RECIPIENTS), Erasable(())
@@ -108,7 +107,7 @@ def schedule_commitment(
     encoded = encode_compact(content)
     if quiz is not None:
         encoded += encode(quiz)  # MessagePack delimits itself.
-    return tagged_hash(_COMMITMENT_TAG, nonce, kind.to_bytes(8, "big"), encoded)
+    return hash_scheduled_content(nonce, kind, encoded)
 
 
 class PublishSchedule(Record):

@@ -5,21 +5,17 @@ that discards it, has an ID derived from the original. Every machine can therefo
 whether an orphan has been handled, and none is restored twice.
 """
 
-from typing import Final
-
 from lms_desktop.school.cohorts.cohorts import CohortCreate, CohortLink, CohortSave, cohort_members
 from lms_desktop.school.courses.courses import CourseEnrol
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.schema import Command, Database
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
-
-_CLIENT_SESSION_TAG: Final = domain_tag("orphan-lane")
+from lms_desktop.trust.hashes import hash_orphan_id
 
 
 def replacement_client_session(record_id: int) -> bytes:
     """Return the client session ID under which the author restores or discards the orphan with this ID."""
-    return tagged_hash(_CLIENT_SESSION_TAG, record_id.to_bytes(8, "big"))[:CLIENT_SESSION_BYTES]
+    return hash_orphan_id(record_id)[:CLIENT_SESSION_BYTES]
 
 
 def students_enrolled_by(db: Database, command: Command) -> tuple[int, ...]:

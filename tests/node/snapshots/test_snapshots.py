@@ -34,6 +34,7 @@ from lms_desktop.school.machines.machines import GuestTokenAdd
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import encode_payload
+from lms_desktop.trust.hashes import hash_snapshot_chunk
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.statements import (
     snapshot_statement,
@@ -231,7 +232,9 @@ async def test_one_voter_cannot_forge_a_snapshot(lab: SnapshotLab) -> None:
     corrupt(path)
     manifest = files.read_manifest(path)
     chunks = [files.read_chunk(path.parent, manifest, number) for number in range(len(manifest.chunks))]
-    forged = structs.replace(manifest, chunks=tuple((len(chunk), rows.hash_chunk(chunk)) for chunk in chunks))
+    forged = structs.replace(
+        manifest, chunks=tuple((len(chunk), hash_snapshot_chunk(chunk)) for chunk in chunks)
+    )
 
     def offer(_: object, request: GetSnapshotOffer) -> SnapshotOffer:
         signature = snapshot_statement(lab.school.cluster_id, request.nonce, forged).sign(

@@ -5,10 +5,12 @@ import pytest
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.drafts import DraftReference
-from lms_desktop.school.courses.embargo import embargo_id, embargo_secret, mask_key
+from lms_desktop.school.encrypted_items import EVERYONE
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import RecordSave, list_records
+from lms_desktop.school.schema import ERASED_CIPHERTEXT
+from lms_desktop.trust.embargo import embargo_id, embargo_secret, wrap_embargoed_key
 from tests.school.courses.sample_drafts import ESSAY, NONCE, save_draft
 from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
@@ -17,13 +19,13 @@ KEY = seed("item key")
 SECRET = embargo_secret(NONCE)
 
 
-def save_rubric(room: Classroom, draft: int) -> int:
+def save_rubric(room: Classroom, draft: int, secret: bytes = SECRET) -> int:
     """Return its log index."""
     item = fake_encrypted_item()
-    masked = mask_key(KEY, SECRET, item.commitment)
+    wrapped = wrap_embargoed_key(KEY, secret, item.commitment)
     address = room.course, draft, None, 0
     command = RecordSave(
-        AssignmentRubric.TYPE, *address, None, item, disclosed_key=masked, embargo=embargo_id(SECRET)
+        AssignmentRubric.TYPE, *address, None, item, disclosed_key=wrapped, embargo=embargo_id(SECRET)
     )
     room.world.accept(room.instructor, command)
     return room.world.index
@@ -68,3 +70,23 @@ def test_replay_after_a_purge_gives_the_same_tables(classroom: Classroom, purged
     world.accept(ADMIN, Purge((entries[purged],), "Mistake"))
     assert replay_with_tombstones(world, [entries[purged]]).tables() == world.tables()
     assert keys(classroom, classroom.ann) == ([] if purged == "rubric" else [KEY])
+
+
+def test_key_that_cannot_be_decrypted_neither_stops_publication_nor_hides_the_record(
+    classroom: Classroom,
+) -> None:
+    world, draft = classroom.world, save_draft(classroom)
+    index = save_rubric(classroom, draft, seed("another secret"))
+    publish(classroom, draft)
+    assert keys(classroom, classroom.ann) == [bytes(32)]
+    world.accept(ADMIN, Purge((index,), "Mistake"))
+    assert replay_with_tombstones(world, [index]).tables() == world.tables()
+
+
+def test_record_that_is_purged_before_publication_stays_erased(classroom: Classroom) -> None:
+    world, draft = classroom.world, save_draft(classroom)
+    index = save_rubric(classroom, draft)
+    world.accept(ADMIN, Purge((index,), "Mistake"))
+    publish(classroom, draft)
+    sql = "SELECT wrapped_key FROM school_item_recipients WHERE recipient = ?"
+    assert world.db.execute(sql, (EVERYONE,)).fetchall() == [(ERASED_CIPHERTEXT,)]

@@ -13,16 +13,15 @@ from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.i18n import _
 from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
 from lms_desktop.text.folding import is_word_character
-from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.hashes import hash_roster_identifier
 
-_HASH_TAG = domain_tag("roster-identifier")
 _MAX_STEM_LENGTH = 40
 _FIRST_SERIAL = 9001
 
 
 def identifier_hash(cluster_id: bytes, identifier: str) -> bytes:
     """Return what is stored in place of an email address or external ID. Empty text gives empty bytes."""
-    return tagged_hash(_HASH_TAG, cluster_id, identifier.encode())[:ROSTER_HASH_BYTES] if identifier else b""
+    return hash_roster_identifier(cluster_id, identifier)[:ROSTER_HASH_BYTES] if identifier else b""
 
 
 def _words(name: str) -> tuple[str, ...]:
