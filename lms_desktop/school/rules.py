@@ -367,15 +367,20 @@ def get_principal(db: Database, number: int) -> Principal | None:
     return None if row is None else Principal(number, PrincipalKind(row[0]), row[1], bool(row[2]))
 
 
+def next_principal_id(db: Database) -> int:
+    """Return the ID that `add_principal` gives next.
+
+    IDs start at 1 and only increase. Each later epoch continues at its own `EpochRow.first_id`.
+    """
+    last = select_int(db, "SELECT coalesce(max(number), 0) FROM school_principals")
+    return max(last + 1, select_int(db, "SELECT coalesce(max(first_id), 1) FROM school_epochs"))
+
+
 def add_principal(db: Database, kind: PrincipalKind, public: bytes | None) -> int:
-    """Insert an active principal and return its ID. IDs start at 1 and are never reused."""
-    cursor = db.execute(
-        "INSERT INTO school_principals (number, kind, public, active) "
-        "VALUES ((SELECT coalesce(max(number), 0) + 1 FROM school_principals), ?, ?, 1)",
-        (kind, public),
-    )
-    assert cursor.lastrowid is not None
-    return cursor.lastrowid
+    """Insert an active principal and return its ID."""
+    number = next_principal_id(db)
+    insert(db, "school_principals", number=number, kind=kind, public=public, active=1)
+    return number
 
 
 def require_unused_signing_key(db: Database, public: bytes) -> None:

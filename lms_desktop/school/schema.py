@@ -136,7 +136,7 @@ class Trait(Flag):
     RESENT = auto()
     """The outbox resends the command automatically after a disaster recovery.
 
-    It must not name another person, a token or a log index, because a recovery can reuse those numbers.
+    It must not name another person, a token or a log index, which may belong to the lost history.
     """
     BOOKKEEPING = auto()
     """The command is routine, so its author is not told if it is lost or rejected."""

@@ -33,7 +33,7 @@ class FakeNode:
     async def query(self, query: object) -> list[Row]:
         if query is get_latest_checkpoint:
             return []
-        return [EpochRow(number + 1, 1, 0, 1, 2) for number in range(self.epoch)]
+        return [EpochRow(number + 1, 1, 0, 1, 2, 1) for number in range(self.epoch)]
 
 
 def checkpoints_for(node: FakeNode, folder: Path) -> CheckpointTracker:

@@ -1,6 +1,7 @@
 """Leaves the accounts that a disaster recovery lost out of restored classes and courses.
 
-IDs from `OrphanDetails.first_new_person` onwards may since have been given to other people.
+IDs from `OrphanDetails.first_new_person` onwards belong to the lost history. After a majority rollback, the
+surviving history may have given them to other people before it was recovered.
 """
 
 from msgspec.structs import replace

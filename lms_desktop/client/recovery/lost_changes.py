@@ -189,7 +189,7 @@ async def _check_student(session: Session, change: LostChange) -> str:
     if student is None:
         return ""
     rows = await session.query(get_person_keys, student)
-    if not rows or student >= change.details.first_new_person:  # the ID may have been reassigned
+    if not rows or student >= change.details.first_new_person:  # the account was lost
         return _("The student's account was lost too. Add the student again, then redo this change.")
     if rows[0].name == ERASED_TEXT:
         change.plaintext = None

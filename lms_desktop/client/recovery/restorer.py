@@ -356,7 +356,7 @@ class _Restorer:
             )
             if is_newer and not content.MERGED:
                 raise NotRestorableError(_("A newer version has been saved since. It was kept."))
-        if isinstance(content, LessonChange):  # The numbers of lost accounts may have been reassigned.
+        if isinstance(content, LessonChange):  # Leave out the marks of lost accounts.
             marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)
             content = replace(content, marks=marks)
         elif isinstance(content, PrintRun):
@@ -470,7 +470,7 @@ def _require_original_ids(change: LostChange, command: Command, command_id: Comm
 
 
 def _without_lost_students(command: PileEdit, first_new_person: int) -> PileEdit:
-    """Leave the pages of lost accounts unassigned, because their numbers may have been reassigned."""
+    """Leave the pages of lost accounts unassigned."""
     edits = (
         replace(edit, student=UNASSIGNED) if (edit.student or 0) >= first_new_person else edit
         for edit in command.edits

@@ -1,9 +1,10 @@
 """Carries the outbox over into a new epoch after a disaster recovery.
 
-The new epoch reuses the numbers of lost people, machines, tokens, invitations and log entries, so an old
-command that mentions one could act on the wrong record. User-created records are identified by hash
-(`derive_record_id`) and are never reused. A reused author number is harmless, because the signature no longer
-matches.
+The new epoch reuses the indexes of lost log entries, and lacks the people, machines, tokens and invitations
+that they created. After a majority rollback, two histories of one epoch can even have given the same ID to
+different people. So an old command that mentions any of these could act on the wrong record. User-created
+records are identified by hash (`derive_record_id`) and are never reused. The author is never mistaken,
+because the signature must match.
 """
 
 import contextlib

@@ -39,6 +39,7 @@ from lms_desktop.protocol.latest_values import PutStatus, TimedValues
 from lms_desktop.school.machines.lifecycle import parse_recovery_entry
 from lms_desktop.school.people.people import list_keys_by_username, list_signing_keys_of
 from lms_desktop.school.people.recovery_kit import registered_kit
+from lms_desktop.school.rules import next_principal_id
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, entry_head
 from lms_desktop.trust.latest_value import LatestValue
@@ -186,7 +187,7 @@ class RestoreService:
                     index=ledger.blocked_index,
                 )
             )
-        last = ledger.max_principal_number()
+        next_id = next_principal_id(db)
         key = db.execute(
             "SELECT public FROM school_principals JOIN school_machines ON machine = number WHERE number = ?",
             (request.machine,),
@@ -194,7 +195,7 @@ class RestoreService:
         people = list_keys_by_username(db, request.username)
         kit = registered_kit(db)
         return local.RestoredState(
-            *(ledger.cluster_id, ledger.applied, ledger.head, ledger.digest, ledger.epoch, last + 1),
+            *(ledger.cluster_id, ledger.applied, ledger.head, ledger.digest, ledger.epoch, next_id),
             key[0] if key else None,
             Raw(encode(people)),
             tuple(sign_recovery_proof(ledger, self._identity, row.person) for row in people),

@@ -406,13 +406,10 @@ def next_generation_number(previous: int, epoch: EpochRow) -> int:
     """Return the number of the course or group key that follows generation `previous` in the current `epoch`.
 
     A restore or disaster recovery can lose a generation for which work was already encrypted. If its number
-    were reused, nodes would accept that work although staff cannot open it. Numbering
-    therefore continues at the timestamp of the new epoch. The epoch's own number would repeat if one backup
-    were restored twice.
+    were reused, nodes would accept that work although staff cannot open it. Numbering therefore continues at
+    the epoch's `first_id`.
     """
-    if epoch.epoch == 1:
-        return previous + 1
-    return max(previous + 1, epoch.timestamp)
+    return max(previous + 1, epoch.first_id)
 
 
 def _check_generation(db: Database, generation: KeyGeneration, previous: int, parent_generation: int) -> None:

@@ -29,6 +29,7 @@ from lms_desktop.school.rules import (
     create_tables,
     get_principal,
     insert,
+    next_principal_id,
     register_tables,
     require,
     require_unused_signing_key,
@@ -58,6 +59,9 @@ from lms_desktop.trust.statements import (
     recovery_statement,
 )
 from lms_desktop.wire import InvalidDataError, WireError, decode
+
+_MIN_ID_GAP: Final = 1 << 32
+_ID_GAP_RANGE: Final = 1 << 40
 
 DEFAULT_IDLE_MINUTES: Final = 10
 MAX_IDLE_MINUTES: Final = 30
@@ -189,7 +193,8 @@ CREATE TABLE IF NOT EXISTS school_epochs (
     position INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     author INTEGER NOT NULL,
-    machine INTEGER NOT NULL
+    machine INTEGER NOT NULL,
+    first_id INTEGER NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_clock_corrections (
     position INTEGER PRIMARY KEY,
@@ -325,7 +330,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
     epoch = select_int(db, "SELECT max(epoch) FROM school_epochs") + 1
     require(command.epoch == epoch, Outcome.EPOCH_OUT_OF_ORDER)
     info = command.info
-    is_new = command.machine == select_int(db, "SELECT max(number) FROM school_principals") + 1
+    is_new = command.machine == next_principal_id(db)
     if is_new:
         require_unused_signing_key(db, info.signing_public)
         require_unused_curve_key(db, info.curve_public)
@@ -357,6 +362,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         timestamp=ctx.timestamp,
         author=ctx.author,
         machine=command.machine,
+        first_id=_first_id_of_new_epoch(db, ctx),
     )
     return RuleResult(
         (command.epoch, command.machine),
@@ -364,6 +370,15 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         count=command.epoch,
         subject=info.name,
     )
+
+
+def _first_id_of_new_epoch(db: Database, ctx: CommandContext) -> int:
+    """Skip a random number of IDs, so that none is given out that a lost history has used.
+
+    If one backup is restored twice, the epoch number repeats, and so does the timestamp on a computer whose
+    clock is behind. The command's record ID does not, because it is the hash of a random client session.
+    """
+    return next_principal_id(db) + _MIN_ID_GAP + ctx.record_id % _ID_GAP_RANGE
 
 
 def validate_genesis(genesis: Genesis) -> None:
@@ -429,7 +444,16 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
     )
     register_person_keys(db, person, administrator.signing_public, administrator.encryption_public, timestamp)
     machine = add_machine(db, genesis.machine, storage_node=True, token=None, timestamp=timestamp)
-    insert(db, "school_epochs", epoch=1, position=1, timestamp=timestamp, author=person, machine=machine)
+    insert(
+        db,
+        "school_epochs",
+        epoch=1,
+        position=1,
+        timestamp=timestamp,
+        author=person,
+        machine=machine,
+        first_id=1,
+    )
 
 
 _CLOCK_COLUMNS = frozenset(
@@ -517,13 +541,19 @@ class ClockCorrectionRow(Row):
 
 
 class EpochRow(Row):
-    """The start of an epoch: its first log index, time, author and initial voter."""
+    """The start of an epoch: its first log index, time, author and initial voter.
+
+    Attributes:
+        first_id: Where the epoch's principal IDs and course key generations start. It is 1 in the first
+            epoch. Unlike ``epoch``, it differs between two restores of the same backup.
+    """
 
     epoch: int
     position: int
     timestamp: int
     author: int
     machine: int
+    first_id: int
 
 
 @query(remote=Remote(rows=Scope.NONE))

@@ -25,6 +25,7 @@ from lms_desktop.school.rules import (
     add_principal,
     get_principal,
     insert,
+    next_principal_id,
     register_tables,
     require,
     require_unused_signing_key,
@@ -43,17 +44,16 @@ class KitState(Record):
     """A point in the history of the recovery kit.
 
     Attributes:
-        epoch_started: When the epoch started, as Unix time in ms, or 0 for the first epoch. Restoring one
-            backup twice gives two epochs the same number, and this tells them apart.
+        first_id: The `EpochRow.first_id` of the current epoch, which identifies it even if one backup is
+            restored twice.
         counter: The number of registrations, revocations and appointments so far.
     """
 
-    epoch: Number
-    epoch_started: Count
+    first_id: Number
     counter: Count
 
 
-INITIAL_KIT_STATE = KitState(epoch=1, epoch_started=0, counter=0)
+INITIAL_KIT_STATE = KitState(first_id=1, counter=0)
 
 
 class KitRegister(Command):
@@ -147,11 +147,9 @@ def _find_kit(db: Database) -> Principal | None:
 @query
 def get_kit(db: Database) -> list[KitRow]:
     """Return one row with the registration of the recovery kit."""
-    sql = "SELECT epoch, iif(epoch = 1, 0, timestamp) FROM school_epochs ORDER BY epoch DESC LIMIT 1"
-    epoch, started = db.execute(sql).fetchone()
+    first_id = select_int(db, "SELECT max(first_id) FROM school_epochs")
     counter = select_int(db, "SELECT coalesce(max(counter), 0) FROM school_kit_events")
-    next_principal = select_int(db, "SELECT max(number) + 1 FROM school_principals")
-    return [KitRow(KitState(epoch, started, counter), registered_kit(db), next_principal)]
+    return [KitRow(KitState(first_id, counter), registered_kit(db), next_principal_id(db))]
 
 
 @query

@@ -4,6 +4,7 @@ import asyncio
 import shutil
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list, open_subm
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.machines.setup import SetupStage
+from lms_desktop.client.people.recovery_kit import prepare_appointment
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
@@ -34,6 +36,7 @@ from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.backups import back_up, restore_latest
 from tests.support.course_items import add_material
 from tests.support.polling import eventually
@@ -292,3 +295,24 @@ def test_classes_are_not_copied_with_a_course_and_survive_a_restore(tmp_path: Pa
     finally:
         new.close()
         school.close()
+
+
+@async_test
+async def test_new_accounts_get_different_ids_when_one_backup_is_restored_twice(tmp_path: Path) -> None:
+    share = tmp_path / "share"
+    share.mkdir()
+
+    async def appoint(node: DemoNode) -> int:
+        appointment = await prepare_appointment(node.link, recovery_key=key, name="Nia", username="nia")
+        return (await appointment.publish(node.user_data)).person.number
+
+    with closing(DemoSchool(tmp_path / "lab", ("A",))) as school:
+        await back_up(await school.create_cluster(), share)
+        key = read_recovery_key(school.folder / "recovery-kit.pdf")
+        people = [await appoint(school.nodes[0])]
+    for node in create_demo_nodes(tmp_path / "new", ("D", "E")):
+        with closing(node):
+            await node.restart()
+            await restore_latest(node, share, key, passphrase="", username="")
+            people.append(await appoint(node))
+    assert len(set(people)) == 3

@@ -152,7 +152,7 @@ def test_restore_resumes_after_a_rejection_and_a_node_restart(recovered: Recover
     asyncio.run(scenario())
 
 
-def test_grade_is_not_restored_to_a_reused_student_id(recovered: Recovered) -> None:
+def test_lost_students_id_and_grade_go_to_no_new_account(recovered: Recovered) -> None:
     school, lost = recovered
 
     async def scenario() -> None:
@@ -165,7 +165,7 @@ def test_grade_is_not_restored_to_a_reused_student_id(recovered: Recovered) -> N
         await course.enrol(staff, course=lost.course, students=(other.person.number,))
         grade = (await wait_for_lost_changes(staff))[-1]
         assert isinstance(grade.command, GradeDraft)
-        assert grade.command.student == other.person.number
+        assert grade.command.student != other.person.number
         assert grade.plaintext == GradeContent(300, "Welcome")
         await restorer.restore_changes(staff, [grade])
         assert (await grading_row(staff, lost.old_assignment, STUDENTS[2].name)).grade is None

@@ -260,5 +260,5 @@ def test_new_epoch_clears_fork_alarm() -> None:
     school.execute(school.admin, Checkpoint(1, 1, bytes(32)))
     replica.apply(school.entries)
     assert alarms_at(replica, replica.ledger.timestamp)
-    replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, 0, 1, 1)", (len(school.entries) + 1,))
+    replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, 0, 1, 1, 1)", (len(school.entries) + 1,))
     assert not alarms_at(replica, replica.ledger.timestamp)

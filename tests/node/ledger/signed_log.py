@@ -75,7 +75,9 @@ class SignedLog:
 
 def insert_epoch(replica: LedgerReplica | LogStorage, epoch_starts: dict[int, int], index: int) -> None:
     if index in epoch_starts:
-        replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, ?, 1, 2)", (index, epoch_starts[index]))
+        replica.db.execute(
+            "INSERT INTO school_epochs VALUES (2, ?, ?, 1, 2, 1)", (index, epoch_starts[index])
+        )
 
 
 def sign_command(

@@ -77,19 +77,18 @@ def test_stale_appointment_is_rejected(event: str) -> None:
         case "registered again":
             world.register_kit()
         case "new epoch":
-            world.start_epoch()
+            world.accept(ADMIN, world.make_recovery())
         case "ID taken":
             world.add_person("ann")
     assert world.reject(kit, appointment) is Outcome.KIT_STATE_CHANGED
 
 
 def test_appointment_cannot_be_replayed_after_a_second_restore_of_the_same_backup() -> None:
-    first = World()
-    kit = first.register_kit()
-    second = first.copy()
-    second.now += 1
-    for world in (first, second):
-        world.accept(kit, world.make_recovery(author=kit))
+    backup = World()
+    kit = backup.register_kit()
+    first = backup.restored("first", kit)
+    second = backup.restored("second", kit)
+    assert second.reject(ADMIN, first.make_registration()) is Outcome.KIT_STATE_CHANGED
     appointment = first.make_appointment("nia")
     first.accept(kit, appointment)
     assert second.reject(kit, appointment) is Outcome.KIT_STATE_CHANGED
