@@ -12,7 +12,7 @@
     python3 packaging/bootstrap.py explore [ARGS]      run `test` with a random seed, in random order
 
 This script needs only the standard library. It checks that the system is supported, installs missing system
-packages through apt, and creates `.venv` with the versions in `constraints.txt`. The output of those steps
+packages through apt, and creates `.venv` with the versions in `uv.lock`. The output of those steps
 goes to `build/setup.log`. Later runs skip finished steps and resume interrupted ones.
 
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
@@ -42,7 +42,10 @@ ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 INSTALL_MARKER = VENV / "installed.json"
 LOG = ROOT / "build" / "setup.log"
-CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
+LOCK = ROOT / "uv.lock"
+CONSTRAINTS = ROOT / "build" / "constraints.txt"
+PINNED_BY_TORCH = re.compile("cuda-toolkit|triton|nvidia-(?!nvjitlink)")
+"""Each CUDA build of torch requires its own exact versions of these packages."""
 MIN_PYTHON = (3, 11)
 MAX_PYTHON = (3, 14)
 OLDEST_SYSTEMS: "dict[tuple[str, str], tuple[int, ...]]" = {
@@ -286,18 +289,42 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
             subprocess.run([*prefix, "systemctl", action, "caddy.service"], capture_output=True)
 
 
+def pinned_versions() -> dict[str, str]:
+    """Return the versions in `uv.lock`, by canonical name."""
+    import tomllib  # an unsupported Python lacks it, and must still reach `check_python`
+
+    packages = tomllib.loads(LOCK.read_text("utf-8"))["package"]
+    return {package["name"]: package["version"] for package in packages if "registry" in package["source"]}
+
+
+def write_constraints(path: Path) -> None:
+    """Write the pinned versions as a constraints file, because pip cannot read `uv.lock`."""
+    versions = pinned_versions()
+    lines = [f"{name}=={versions[name]}\n" for name in versions if not PINNED_BY_TORCH.match(name)]
+    path.parent.mkdir(exist_ok=True)
+    path.write_text("".join(lines), "utf-8")
+
+
 def fingerprint() -> str:
     """Return a hash of everything that determines the contents of `.venv`."""
     digest = hashlib.sha256(f"{sys.version} {ROOT}".encode())
-    for file in (CONSTRAINTS, ROOT / "pyproject.toml"):
+    for file in (LOCK, ROOT / "pyproject.toml"):
         digest.update(file.read_bytes())
     return digest.hexdigest()
+
+
+def installed_packages() -> set[str]:
+    """Return the names of the metadata folders in `.venv`, which include each package's version."""
+    folder = sysconfig.get_path("purelib", "venv", {"base": str(VENV)})
+    return {path.name for path in Path(folder).glob("*.dist-info")}
 
 
 def installed_extras() -> frozenset[str] | None:
     """Return the extras installed in `.venv`, or None if it is missing or out of date."""
     try:
         marker = json.loads(INSTALL_MARKER.read_text("utf-8"))
+        if not installed_packages().issuperset(marker["packages"]):  # `uv sync` removes the extras
+            return None
         return frozenset(marker["extras"]) if marker["fingerprint"] == fingerprint() else None
     except (OSError, ValueError, KeyError, TypeError):
         return None
@@ -309,10 +336,12 @@ def venv_python() -> Path:
 
 def make_venv() -> None:
     """Create `.venv`, replacing one that is incomplete or uses another Python."""
-    probe_arguments = ["-c", "import pip, sys; print(sys.version)"]
-    if venv_python().exists():
+    probe_arguments = ["-c", "import sys; print(sys.version)"]
+    if venv_python().exists() and (VENV / "pyvenv.cfg").exists():
         probe = subprocess.run([venv_python(), *probe_arguments], capture_output=True, text=True)
         if probe.returncode == 0 and probe.stdout.strip() == sys.version.strip():
+            if subprocess.run(in_venv("python", "-m", "pip", "--version"), capture_output=True).returncode:
+                run_step(in_venv("python", "-m", "ensurepip"), "Could not add pip")  # uv leaves it out
             return
     print(f"Creating {VENV}", flush=True)
     run_step([sys.executable, "-m", "venv", "--clear", str(VENV)], f"Could not create {VENV}")
@@ -462,6 +491,7 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
     if packages:
         print(f"LMS Desktop needs these system packages: {' '.join(packages)}", flush=True)
         install_system_packages(packages, as_root=os.geteuid() == 0)
+    write_constraints(CONSTRAINTS)
     if missing:
         make_venv()
         size = sum(DOWNLOAD_MB[name] for name in missing)
@@ -469,7 +499,11 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
         wanted = extras | (present or frozenset())
         INSTALL_MARKER.unlink(missing_ok=True)
         install(wanted)
-        marker = {"fingerprint": fingerprint(), "extras": sorted(wanted)}
+        marker = {
+            "fingerprint": fingerprint(),
+            "extras": sorted(wanted),
+            "packages": sorted(installed_packages()),
+        }
         INSTALL_MARKER.write_text(json.dumps(marker), "utf-8")
     prepare_resources()
 

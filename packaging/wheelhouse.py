@@ -6,7 +6,6 @@ dependencies are followed here. All functions raise SetupError on failure.
 
 from __future__ import annotations
 
-import re
 import shutil
 import tempfile
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -14,16 +13,10 @@ from dataclasses import dataclass, field
 from importlib.metadata import distributions
 from pathlib import Path
 
-from bootstrap import CONSTRAINTS, SetupError
+from bootstrap import SetupError, pinned_versions, write_constraints
 from commands import pip
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
-
-
-def pinned_versions() -> dict[str, str]:
-    """Return the versions in constraints.txt, by canonical name."""
-    pins = re.findall(r"^([\w-]+)==(\S+)$", CONSTRAINTS.read_text("utf-8"), re.MULTILINE)
-    return {canonicalize_name(name): version for name, version in pins}
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +48,9 @@ class Wheelhouse:
                 f"torch {pinned_versions()['torch']} could not be downloaded. {error}"
             ) from error
         is_folder = torch_source is not None and Path(torch_source).is_dir()
-        options = ["-c", str(CONSTRAINTS)]
+        constraints = self.folder / "constraints.txt"
+        write_constraints(constraints)
+        options = ["-c", str(constraints)]
         if is_folder:
             options += ["--find-links", str(torch_source)]
         pending = {Requirement(name) for name in ("torch", *names)}
@@ -68,6 +63,7 @@ class Wheelhouse:
                 self._download(*options, *sorted(f"{need.name}{need.specifier}" for need in missing))
             dependencies = {found for need in pending for found in self._dependencies(need)}
             pending = {need for need in dependencies - seen if canonicalize_name(need.name) not in omitted}
+        constraints.unlink()
         return list(self._wheels().values())
 
     def _download_torch(self, source: str | None) -> None:

@@ -22,10 +22,10 @@ import addon
 import contents
 import licences
 import msi
-from bootstrap import ROOT, SetupError
+from bootstrap import ROOT, SetupError, pinned_versions
 from commands import pip, require_program, run
 from packaging.utils import canonicalize_name
-from wheelhouse import Wheelhouse, pinned_versions
+from wheelhouse import Wheelhouse
 from wine import Wine, windows_path
 
 from lms_desktop import __version__
@@ -75,11 +75,11 @@ def platform_options(version: str) -> list[str]:
 
 
 def lock() -> Path:
-    """Regenerate the wheel hashes for the versions in constraints.txt and return the file's path."""
+    """Regenerate the wheel hashes for the versions in uv.lock and return the file's path."""
     versions = pinned_versions()
     names = contents.requirements(MARKERS, (*TOOLS, *addon.PACKAGES))
     if unpinned := names - set(versions):
-        raise SetupError(f"constraints.txt lacks {', '.join(sorted(unpinned))}")
+        raise SetupError(f"uv.lock lacks {', '.join(sorted(unpinned))}")
     wanted = [f"{name}=={versions[name]}" for name in sorted(names)]
     hashes: dict[str, set[str]] = {line: set() for line in wanted}
     with tempfile.TemporaryDirectory() as folder:

@@ -18,6 +18,7 @@ from hypothesis import HealthCheck, settings
 from lms_desktop.sandbox import process as sandbox_process
 from lms_desktop.system import subprocesses
 from lms_desktop.system.zmq_loop import new_selector_loop
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 from lms_desktop.views import load_qt
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
@@ -108,8 +109,28 @@ def pytest_report_header(config: pytest.Config) -> list[str]:
 def pytest_sessionstart(session: pytest.Session) -> None:
     strings.compile_catalogues()
     mathjax.install()
+    if _runs_a_tier_with_the_tutor(session.config) and not _has_search_models():
+        print("Downloading the tutor's encoder and reranker for the tests.", flush=True)
+        subprocess.run(subprocesses.subprocess_command("tutor", "get", MINILM.name))
     if session.config.getoption("tier") == "quick":
         vars(sandbox_process)["prepare_image"] = _refuse_sandbox
+
+
+def _runs_a_tier_with_the_tutor(config: pytest.Config) -> bool:
+    if config.getoption("collectonly") or hasattr(config, "workerinput"):
+        return False
+    return config.getoption("tier") in ("quick", "integration", "llm")
+
+
+def _has_search_models() -> bool:
+    return (SEARCH_MODELS_FOLDER / MINILM.name).is_dir()  # the download creates this folder last
+
+
+@pytest.fixture(scope="session")
+def search_models() -> None:
+    """Skip the test if the tutor's models are missing. `bootstrap.py` runs no tests without them."""
+    if not _has_search_models():
+        pytest.skip("needs the tutor's search models: run `lms-desktop tutor get minilm`")
 
 
 def _refuse_sandbox(*_arguments: object) -> Path:

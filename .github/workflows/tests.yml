@@ -38,5 +38,5 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
           cache: pip
-          cache-dependency-path: packaging/constraints.txt
+          cache-dependency-path: uv.lock
       - run: python packaging/bootstrap.py ${{ matrix.command }}

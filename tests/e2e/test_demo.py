@@ -43,6 +43,7 @@ def start(
         [python, "-m", "lms_desktop", "demo", *arguments],
         cwd=folder,
         env=environment | variables,
+        stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         encoding="utf-8",
@@ -79,6 +80,7 @@ def materials(tmp_path: Path) -> str:
     return str(folder)
 
 
+@pytest.mark.usefixtures("search_models")
 def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Path) -> None:
     earlier = tmp_path / "demo-output" / "run-1" / "receipt.pdf"
     earlier.parent.mkdir(parents=True)

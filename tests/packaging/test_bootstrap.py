@@ -9,12 +9,14 @@ import shutil
 import subprocess
 import sys
 import tomllib
+import venv
 from pathlib import Path
 from types import ModuleType
 
 import pytest
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
 
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS
 
@@ -76,7 +78,7 @@ def project(tmp_path: Path) -> Path:
     folder = tmp_path / "project"
     for name, text in {
         "packaging/bootstrap.py": SCRIPT.read_text("utf-8"),
-        "packaging/constraints.txt": "# none\n",
+        "uv.lock": "package = []\n",
         "pyproject.toml": PROJECT.format(dependencies=""),
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
@@ -186,6 +188,41 @@ def test_unsupported_system_is_rejected_before_any_step_runs(
     problem, *advice = capsys.readouterr().err.splitlines()
     assert all(part in problem for part in system)
     assert "  macOS 15 or later on arm64" in advice
+
+
+def test_uv_run_installs_the_test_tools() -> None:
+    groups = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]
+    assert groups["dev"] == ["lms-desktop[dev]"]
+
+
+def test_the_lock_has_one_version_of_each_package_from_pypi() -> None:
+    text = (ROOT / "uv.lock").read_text("utf-8")
+    names = [package["name"] for package in tomllib.loads(text)["package"]]
+    assert len(names) == len(set(names))
+
+
+def test_pips_constraints_pin_every_requirement(bootstrap: ModuleType, tmp_path: Path) -> None:
+    constraints = tmp_path / "constraints.txt"
+    bootstrap.write_constraints(constraints)
+    pins = dict(line.split("==") for line in constraints.read_text("utf-8").splitlines())
+    for group in (METADATA["dependencies"], *METADATA["optional-dependencies"].values(), ["uv"]):
+        for requirement in map(Requirement, group):
+            if requirement.name != METADATA["name"]:
+                assert pins[canonicalize_name(requirement.name)] in requirement.specifier
+    assert "cuda-toolkit" not in pins
+
+
+def test_an_environment_of_uv_is_kept_and_its_removed_packages_are_installed_again(project: Path) -> None:
+    venv.create(project / ".venv", with_pip=False, symlinks=os.name != "nt")
+    model = project / ".venv" / "model"
+    model.touch()
+    assert run(project, "demo").returncode == 7
+    assert model.exists()
+
+    package = next(project.glob(".venv/**/lms_desktop-0.dist-info"))
+    shutil.rmtree(package)
+    assert run(project, "demo").returncode == 7
+    assert package.exists()
 
 
 def test_free_threaded_python_is_rejected(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -351,7 +388,7 @@ def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(project: Path
     assert re.findall(r"ran \['(\w+)", first.stdout) == ["demo"], "the encoder and sandbox must not delay it"
 
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
-    constraints = str(project.resolve() / "packaging" / "constraints.txt")
+    constraints = str(project.resolve() / "build" / "constraints.txt")
     arguments = ["demo", "--download-encoder", "--constraints", constraints, "--keep", "here"]
     assert again.stdout == f"ran {arguments} in {tmp_path.resolve()}\n"
     assert again.returncode == 7

@@ -4,8 +4,8 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from bootstrap import SetupError
-from wheelhouse import Wheelhouse, pinned_versions
+from bootstrap import SetupError, pinned_versions
+from wheelhouse import Wheelhouse
 
 TORCH = pinned_versions()["torch"]
 

@@ -24,12 +24,12 @@ class CachingEncoder:
 
 
 @pytest.fixture(scope="session")
-def encoder() -> Encoder:
+def encoder(search_models: None) -> Encoder:
     """The real encoder, on the backend that `LMS_DESKTOP_ENCODER` selects."""
     return CachingEncoder(load_encoder(prefer_addon=True))
 
 
 @pytest.fixture(scope="session")
-def reranker() -> Reranker:
+def reranker(search_models: None) -> Reranker:
     """The real reranker, on the same backend."""
     return load_reranker(prefer_addon=True)
