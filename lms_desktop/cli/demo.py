@@ -13,6 +13,7 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
+from lms_desktop.cli.prompts import can_ask, confirm
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import (
     DemoCourse,
@@ -21,6 +22,7 @@ from lms_desktop.demo.course import (
     folder_course,
     sample_course,
 )
+from lms_desktop.demo.encoder_download import DOWNLOAD_BYTES
 from lms_desktop.demo.language_model import model_cache, share_model
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError, keep_logs
@@ -32,7 +34,6 @@ from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.formats import is_export
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
-from lms_desktop.tutor.model_catalog import MINILM, MMARCO
 from lms_desktop.views import load_qt
 
 DEFAULT_OUTPUT = Path("demo-output")
@@ -73,6 +74,7 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
     content = _load_content(options, stack, is_scenario)
     if not headless:
         stack.callback(report, _("The demo has ended, and its three computers are off."))
+    options.download_encoder = _may_download_encoder(options, headless)
     school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
     _prepare_tutor(options, school, stack, is_scenario)
     if options.web:
@@ -110,13 +112,30 @@ def _load_content(
     return folder_course(options.materials, options.question, exclude=options.output)
 
 
+def _may_download_encoder(options: argparse.Namespace, headless: bool) -> bool:
+    """Offer to download missing search models, and return whether the user has agreed.
+
+    The launcher makes the offer itself, except with `--model`, which needs them before the launcher opens.
+    """
+    if options.download_encoder:
+        return True
+    if has_encoder() or not (headless or options.model):
+        return False
+    notice = _("The tutor needs its search models, a download of {size:.0f} MB from Hugging Face.")
+    report(notice.format(size=DOWNLOAD_BYTES / 1e6))
+    if not can_ask():
+        report(_("To download them, run the demo with --download-encoder."))
+        return False
+    return confirm(_("Download them now?"))
+
+
 def _prepare_tutor(
     options: argparse.Namespace, school: DemoSchool, stack: contextlib.ExitStack, is_scenario: bool
 ) -> None:
     if options.download_encoder:
         if not has_encoder():
             notice = _("Downloading the tutor's models (up to {size:.0f} MB) in the background.")
-            report(notice.format(size=(MINILM.size + MMARCO.size) / 1e6))
+            report(notice.format(size=DOWNLOAD_BYTES / 1e6))
         stack.enter_context(school.encoder_download.in_background())
     elif not (is_scenario or has_encoder()):
         report(encoder_advice())

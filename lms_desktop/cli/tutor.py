@@ -16,6 +16,7 @@ from typing import Final
 import msgspec
 from filelock import FileLock
 
+from lms_desktop.cli.prompts import can_ask, confirm
 from lms_desktop.client.tutor.exchanges import WITHHELD_MESSAGE, describe_missing_words
 from lms_desktop.client.tutor.languages import language_warning
 from lms_desktop.documents.text.markup import message_to_plain_text
@@ -180,10 +181,7 @@ class _ConsoleObserver(model_setup.InstallObserver):
         """Ask on a terminal. An unattended run has nobody to ask, so it prints the size and goes on."""
         self.close()
         print(notice, flush=True)
-        if not (sys.stdin and sys.stdin.isatty() and sys.stdout.isatty()):
-            return
-        print(_("Download the original?"), "[y/N] ", end="", flush=True)
-        if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        if can_ask() and not confirm(_("Download the original?")):
             raise ModelError(_("The download was cancelled. Try again later, or choose a smaller model."))
 
     def downloading(self, model: PinnedModel) -> "_ProgressLine":

@@ -10,9 +10,10 @@ from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
 )
-from lms_desktop.tutor.model_catalog import MINILM
+from lms_desktop.tutor.model_catalog import MINILM, MMARCO
 
 POLL_S = 0.1
+DOWNLOAD_BYTES = MINILM.size + MMARCO.size
 
 
 class EncoderDownload:

@@ -2,6 +2,7 @@
 
 import importlib.util
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -99,6 +100,26 @@ def test_the_model_is_added_with_progress_after_a_cancelled_download(
     assert not card.button.isEnabled()
     for node in stopped_school.nodes:
         assert model_store.validate_model(model_store.active_model_path(node.data / "tutor")).is_gguf
+
+
+def test_the_search_models_are_downloaded_only_after_a_click(
+    qtbot, run: Runner, stopped_school: DemoSchool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    encoder = tmp_path / "encoder"
+    command = [sys.executable, "-c", "import os, sys; os.mkdir(sys.argv[1])", str(encoder)]
+    monkeypatch.setattr("lms_desktop.demo.encoder_download.subprocess_command", lambda *_: command)
+    monkeypatch.setattr("lms_desktop.demo.launcher.model_button.has_encoder", encoder.exists)
+    card = show_card(qtbot, run, stopped_school)
+    card.show_encoder_download()
+    assert card.encoder_button.isVisible()
+    assert "977.5 MB" in card.encoder_button.text()
+    assert not stopped_school.encoder_download.is_running
+    assert not encoder.exists()
+
+    card.encoder_button.click()
+    run.until(lambda: encoder.exists() and not stopped_school.encoder_download.is_running)
+    assert not card.encoder_button.isVisible()
+    assert not card.encoder_status.isVisible()
 
 
 def test_without_a_network_it_says_so_and_can_try_again(

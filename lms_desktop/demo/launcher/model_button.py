@@ -1,4 +1,4 @@
-"""The launcher's card that adds the tutor's language model."""
+"""The launcher's card that adds the tutor's search models and language model."""
 
 from __future__ import annotations
 
@@ -10,11 +10,12 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QProgressBar
 
 from lms_desktop.client.formatting import format_size
+from lms_desktop.demo.encoder_download import DOWNLOAD_BYTES
 from lms_desktop.demo.language_model import DemoModel
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.models import ModelOption, ModelProgress, needs_fallback_consent
 from lms_desktop.views.widgets.common import Card, button, hbox, label, named, relabel, restyle
@@ -23,6 +24,7 @@ from lms_desktop.views.widgets.tasks import TaskScope
 
 PROGRESS_STEPS: Final = 1000
 MODEL_TASK: Final = "model"
+ENCODER_TASK: Final = "encoder"
 OFFER: Final = N_(
     "The tutor quotes the course. With a language model it also writes answers, on this computer. You can "
     "carry on during the download."
@@ -44,13 +46,20 @@ class ModelCard(Card):
         self.text.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 2)
         self.text.setAlignment(Qt.AlignmentFlag.AlignTop)
         self.encoder_status = label("", "small", wrap=True, selectable=True)
+        self.encoder_button = button(
+            _("Download ({size})").format(size=format_size(DOWNLOAD_BYTES)),
+            "model.encoder",
+            icon_name="download",
+            on_click=self._on_encoder_click,
+        )
         make_reachable(self.text)
         self.button = button("", "model.add", icon_name="download", on_click=self._on_click)
         self.bar = named(QProgressBar(), "model.progress", _("Download progress"))
         self.bar.setTextVisible(False)
         self.body.addLayout(hbox(label(_("Tutor"), "section"), 8, self.bar, None, self.button))
         self.body.addWidget(self.text)
-        self.body.addWidget(self.encoder_status)
+        self.body.addLayout(hbox(self.encoder_status, self.encoder_button, stretch=0))
+        self.encoder_button.hide()
         self.encoder_status.hide()
         self._show_offer()
 
@@ -64,7 +73,7 @@ class ModelCard(Card):
         self._show_offer()
 
     def show_encoder_download(self) -> None:
-        """Say why the tutor cannot answer yet, if it cannot."""
+        """Say why the tutor cannot answer yet, if it cannot, and offer to download what it lacks."""
         download = self._school.encoder_download
         if download.status and download.is_running:
             text = _("The tutor starts within a minute after its download. {status}")
@@ -73,10 +82,23 @@ class ModelCard(Card):
         else:
             text = ""
         message = text.format(status=download.status)
-        if not (message or download.is_running or has_encoder()):
-            message = encoder_advice()
+        is_offered = not (message or download.is_running or has_encoder())
+        if is_offered:
+            message = _("The tutor cannot answer until you download its search models from Hugging Face.")
+        self.encoder_button.setVisible(is_offered)
         self.encoder_status.setText(message)
         self.encoder_status.setVisible(bool(message))
+
+    def _on_encoder_click(self) -> None:
+        if not self._tasks.is_running(ENCODER_TASK):
+            self._tasks.start(self._download_encoder(), key=ENCODER_TASK)
+
+    async def _download_encoder(self) -> None:
+        download = self._school.encoder_download
+        with download.in_background():
+            self.show_encoder_download()
+            await download.wait(lambda _status: self.show_encoder_download())
+        self.show_encoder_download()
 
     def _on_click(self) -> None:
         if self._adding is not None:
