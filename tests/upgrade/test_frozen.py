@@ -30,10 +30,11 @@ from tests.upgrade.freeze import (
     freeze_in_subprocess,
     frozen_releases,
 )
-from tests.upgrade.next_release import UNVERSIONED_RULE, Release
+from tests.upgrade.next_release import Release, append
 from tests.upgrade.rule_traces import SCHOOL_TESTS, changed_rule, load_trace
 from tests.upgrade.vectors import Answer
 
+_REJECT_EVERYTHING = "def require(*arguments, check=require): check(False, Outcome.INVALID)"
 each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda path: path.name)
 
 
@@ -75,8 +76,9 @@ async def test_freeze_admits_the_next_release_but_no_unversioned_change(
 ) -> None:
     frozen = freeze_in_subprocess(tmp_path / "frozen" / "1.0.0", SCHOOL_TESTS / "courses" / "test_courses.py")
     assert await release.call(new_app.compare_with, frozen) == ""
-    faulty = Release.build(tmp_path / "faulty", [UNVERSIONED_RULE])
-    assert (await faulty.call(new_app.compare_with, frozen)).startswith("AssignmentPublish")
+    stricter = append("school/courses/courses.py", _REJECT_EVERYTHING)
+    faulty = Release.build(tmp_path / "faulty", [stricter])
+    assert "and now gives" in await faulty.call(new_app.compare_with, frozen)
 
     with pytest.raises(SystemExit, match="already frozen"):
         freeze(frozen)
