@@ -1,9 +1,8 @@
 """Reusing encoded responses does not change what an autosave contains."""
 
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.client.quizzes.autosaves import _TAG, AnswersEncryptor, AttemptAnswers
-from lms_desktop.trust.item_encryption import unpad
-from lms_desktop.trust.primitives import decrypt
+from lms_desktop.client.quizzes.autosaves import AnswersEncryptor, AttemptAnswers
+from lms_desktop.trust.quizzes import decrypt_attempt_value
 from lms_desktop.wire import encode
 
 KEY = bytes(32)
@@ -19,5 +18,4 @@ def test_each_save_has_the_canonical_encoding_of_its_own_answers() -> None:
         (),
     ):
         answers = AttemptAnswers(1, 2, 0, 1, responses)
-        padded = decrypt(KEY, encryptor.encrypt(answers), _TAG + answers.TOPIC.encode())
-        assert unpad(padded) == encode(answers)
+        assert decrypt_attempt_value(KEY, answers.TOPIC, encryptor.encrypt(answers)) == encode(answers)

@@ -107,7 +107,7 @@ async def test_work_in_the_courses_of_a_lost_rollover_is_restored(
 
 
 @async_test
-async def test_the_new_owner_of_a_lost_accounts_id_inherits_no_class_or_course(classroom: Classroom) -> None:
+async def test_a_new_account_inherits_no_id_class_or_course_of_a_lost_one(classroom: Classroom) -> None:
     admin = classroom.admin
     omar = classroom.instructor.person.number
     async with abandoned_history(classroom):
@@ -115,7 +115,7 @@ async def test_the_new_owner_of_a_lost_accounts_id_inherits_no_class_or_course(c
         await save_cohort(admin, title="Choir", added=[ana, omar])
         course_id = await provision_course(admin, Course("Art", "", ""), [ana, omar], year=0)
     classroom.admin = admin = await sign_in(classroom.school, "ines")
-    assert (await add_instructor(classroom, "Eve")).person.number == ana
+    assert (await add_instructor(classroom, "Eve")).person.number != ana
     assert await restore_all(admin) == []
     assert await class_lists(admin) == {"Choir": ["omar"]}
     assert [row.person for row in await admin.query(list_members, course_id)] == [omar]

@@ -231,7 +231,8 @@ class Story:
         async with AsyncExitStack() as stack:
             state = open_node_state(LogStorage.open(self.node.data), None, now, stack)
             proof = sign_recovery_proof(state.ledger, state.identity, kit.principal)
-        command = KitRecovery(kit.state.epoch + 1, FIRST_MACHINE, machine, proof)
+            epoch = state.ledger.epoch + 1
+        command = KitRecovery(epoch, FIRST_MACHINE, machine, proof)
         envelope = recovery_kit.sign_with_kit(self.admin.cluster_id, recovery, kit.principal, command)
         (self.node.data / PENDING_RECOVERY_FILE).write_bytes(envelope.raw)
         await self.node.restart()
