@@ -320,6 +320,14 @@ class LedgerReplica:
             self.db.execute("BEGIN IMMEDIATE")
         return outcomes
 
+    def restore(self, database: bytes, entries: dict[int, Entry]) -> None:
+        """Continue from another in-memory replica's serialised database and log."""
+        self.db.execute("COMMIT")
+        self.db.deserialize(database)
+        self.db.execute("BEGIN IMMEDIATE")
+        self.log = dict(entries)
+        self.ledger.reload()
+
     # --- The log interface used by the ledger ---
 
     @property

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, ClassVar
 
 from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
@@ -21,12 +21,29 @@ from tests.school.world import KEYS, World, seed, signing_key_for
 class SignedLog:
     """Turns a simulated school's commands into a real signed log, applied by one replica."""
 
+    _latest: ClassVar[tuple[object, bytes, dict[int, Entry]]] = (None, b"", {})
+    """The history, database and entries of the latest log. The next test often needs the same one."""
+
     def __init__(self, world: World) -> None:
         self.cluster_id = world.genesis.cluster_id
         self.epoch_starts = dict(
             world.db.execute("SELECT position, timestamp FROM school_epochs WHERE epoch > 1")
         )
         self.replica = LedgerReplica()
+        commands = [
+            (each.context.author, each.context.client_session, each.context.timestamp, each.command)
+            for each in world.log
+        ]
+        history = (world.genesis.raw, world.now, world.index, self.epoch_starts, commands)
+        latest_history, database, entries = SignedLog._latest
+        if history == latest_history:
+            self.replica.restore(database, entries)
+            self.timestamp = entries[max(entries)].timestamp
+        else:
+            self._sign_and_apply(world)
+            SignedLog._latest = (history, self.replica.db.serialize(), dict(self.replica.log))
+
+    def _sign_and_apply(self, world: World) -> None:
         self.timestamp = world.now - 60_000 * world.index
         self.add(EntryType.GENESIS, world.genesis.raw)
         for recorded in world.log:
