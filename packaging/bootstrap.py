@@ -543,7 +543,12 @@ def collect_during(download: Callable[[], None]) -> None:
 
 def prepare_tier(tier: str) -> None:
     """Install and build what the checks of a tier need, and nothing else. Raises SetupError."""
-    set_up(frozenset({"dev", "gpu", "served"} if tier in ("llm", "all") else {"dev"}), tier)
+    # Installing leaves a core idle, and the tests' processes would otherwise each compile what they import.
+    with start_captured([sys.executable, "-m", "compileall", "-qq", "lms_desktop"]) as compiler:
+        try:
+            set_up(frozenset({"dev", "gpu", "served"} if tier in ("llm", "all") else {"dev"}), tier)
+        finally:
+            compiler.terminate()
     if tier == "quick" and not (ROOT / ".hypothesis" / "constants").exists():
         collect_during(require_encoder)
     elif tier != "lint":
