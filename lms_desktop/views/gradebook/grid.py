@@ -422,7 +422,11 @@ class GradeGrid(QTableView, ViewStateMixin):
     def show_book(self, book: Gradebook) -> None:
         """Show a gradebook's columns and students. Loaded cells stay if the columns are the same."""
         selected = self._selected_cell()
-        if not self.rows.columns or self.rows.book.columns != book.columns:
+        if (
+            not self.rows.columns
+            or self.rows.book.columns != book.columns
+            or self.rows.book.terms != book.terms
+        ):
             self.commit_editor()
             with QSignalBlocker(self.titles):  # The column may be gone, but the order stays.
                 self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
