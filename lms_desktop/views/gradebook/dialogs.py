@@ -38,7 +38,6 @@ from lms_desktop.client.records import load_record
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
-from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -243,8 +242,10 @@ async def confirm_release_column(parent: QWidget, context: PageContext, course: 
     if not drafts:
         context.messages.info(_("This column has no drafts to release."))
         return
-    ready = {row.person for row in await context.session.query(list_members, course) if row.key}
-    affected = await changes.preview_changes(context.session, course, changes.release_drafts(item.id, ready))
+    students = {line.student for line, _cell in drafts}
+    affected = await changes.preview_changes(
+        context.session, course, changes.release_drafts(item.id, students)
+    )
     ColumnReleaseDialog(parent, context, course, item, drafts, affected).open()
 
 

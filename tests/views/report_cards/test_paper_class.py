@@ -12,6 +12,8 @@ from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses.course import add_assignment, create_course
+from lms_desktop.client.gradebook.editing import parse_edit, save_edits
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.people.people import list_accounts, reinvite
 from lms_desktop.client.session import Session
@@ -20,7 +22,9 @@ from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.gradebook.dialogs import confirm_release_column
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.tables import Table
 from tests.e2e.lab import ONE_NODE
 from tests.support.attendance import enrol_class, mark_lesson
 from tests.support.pdf_text import page_text
@@ -129,3 +133,16 @@ def test_from_a_paper_test_to_report_cards(open_app, school: DemoSchool, run: Ru
     amara.press("nav.grades")
     amara.choose_menu_item("grades.cards", "grades.cards.0")
     amara.wait_for_text("80%")
+
+
+def test_releasing_a_column_previews_the_totals_of_students_without_keys(
+    open_app, school: DemoSchool, run: Runner
+) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    course, _test, _group = run(set_up_class(run(open_session(school, "ines")), session))
+    book = run(load_gradebook(session, course=course))
+    run(save_edits(session, course=course, edits=[parse_edit(book, line, -1, "70") for line in book.lines]))
+    run(confirm_release_column(omar.page, omar.page.context, course, book.columns[-1]))
+    tables = omar.dialog("release_column").findChildren(Table, "release_column.changes")
+    assert [change.total_after for table in tables for change in table.rows.rows] == ["70%", "70%"]
