@@ -17,6 +17,7 @@ from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, save_record
@@ -28,6 +29,7 @@ from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.years import CourseScope
 from tests.e2e.lab import Classroom, read_single_file, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
@@ -80,6 +82,7 @@ async def test_she_gets_what_was_released_even_after_the_years_end(
     with pytest.raises(DeferredKeyError):
         await load_records(student, Script, course=classroom.course)
 
+    await request_rewraps(student, CourseScope(course=classroom.course))  # as when she opens the course
     await Rewrapper(staff).run()
     assert not await list_pending_rewraps(student)
     assert await her_total(classroom, student) == await her_total(classroom, staff)

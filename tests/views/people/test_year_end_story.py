@@ -18,6 +18,7 @@ from PySide6.QtTest import QTest
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client import formatting
 from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts.cohorts import link_cohort, load_cohorts
 from lms_desktop.client.courses.course import create_course, enrol, list_courses
 from lms_desktop.client.courses.drafts import publish
@@ -25,10 +26,10 @@ from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.gradebook.editing import release_manual_grades
 from lms_desktop.client.gradebook.settings import parse_scale
-from lms_desktop.client.people.people import NewPerson, add_person
+from lms_desktop.client.people.people import NewPerson, add_person, list_accounts, set_active
 from lms_desktop.client.report_cards.wording import format_code
 from lms_desktop.client.rollover.course_setup import load_pending_copies
-from lms_desktop.client.session import Role
+from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
@@ -106,6 +107,15 @@ async def teach_the_year(room: Classroom) -> ReportCard:
     return card
 
 
+async def erase_a_leaver(admin: Session) -> None:
+    """The next roster import then asks whether the roster still lists her."""
+    await add_person(admin, person=NewPerson("zofia", "Zofia Nowak"))
+    (zofia,) = (row.person for row in await list_accounts(admin) if row.username == "zofia")
+    await set_active(admin, person=zofia, active=False)
+    content = await erasure.find_personal_content(admin, person=zofia)
+    await erasure.erase_names(admin, person=zofia, entries=content.names, reason="Left")
+
+
 @pytest.fixture
 def story(run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Story:
     # `another_computer` moves only `time.time`, and the screens must follow it.
@@ -113,6 +123,7 @@ def story(run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Story
     with closing(DemoSchool(tmp_path, ("A",))) as school:
         room = run(create_classroom(school, students=2))
         first_card = run(teach_the_year(room))
+        run(erase_a_leaver(room.admin))
         today = run(school_today(room.admin))
     morning = datetime(today.year, today.month, today.day, 8)
     return Story(school, run, from_local(morning, room.admin.zone), first_card)
