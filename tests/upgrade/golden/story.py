@@ -31,6 +31,7 @@ from lms_desktop.client.class_teachers import clear_class_teachers, set_class_te
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
+from lms_desktop.client.courses.key_rotation import load_next_number
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
@@ -687,7 +688,7 @@ class Story:
         broken = create_key_generation(
             nia.cluster_id,
             choir,
-            2,
+            await load_next_number(nia, 1),
             {nia.person.number: own},
             own,
             EncryptionKey.generate(),
