@@ -17,7 +17,7 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
-from lms_desktop.wire import encode
+from lms_desktop.school.queries import QUERIES
 from tests.school.world import Classroom, fake_encrypted_item
 
 CONTENT = fake_encrypted_item(student=1)
@@ -163,7 +163,7 @@ def test_gateway_serves_a_thread_only_to_its_student(classroom: Classroom) -> No
     world.accept(classroom.instructor, ClassAnswer(classroom.course, None, None, "When?", "Friday.", ()))
 
     def count_rows(student: int, name: str, *arguments: int) -> int:
-        return len(run_remote_query(world.db, student, (), name, encode(arguments)))
+        return len(run_remote_query(world.db, student, (), name, QUERIES[name].encode_arguments(*arguments)))
 
     for name, argument in (
         ("get_thread", thread),
