@@ -10,8 +10,6 @@ from typing import Any, cast
 import pytest
 
 from lms_desktop.backup import format as layout
-from lms_desktop.backup.folder import verify_backup
-from lms_desktop.backup.writer import write_backup
 from lms_desktop.client import search
 from lms_desktop.client.audit import audit
 from lms_desktop.node.blobs.store import BlobStore
@@ -20,7 +18,6 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.people.people import Role
 from lms_desktop.wire import MAX_ARRAY_ITEMS, encode
-from tests.backup.fake_source import RECOVERY, source_with_files
 from tests.client.fake_session import FakeSession
 from tests.school.world import ADMIN, Classroom, World
 
@@ -31,26 +28,9 @@ def administrator(world: World) -> Any:
     return session
 
 
-def test_backup_that_outgrows_format_2_reuses_its_parts(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    source = source_with_files(20)
-    first = write_backup(tmp_path, source, tmp_path / "journal", lambda *_: None, keep=1)
-    assert first.path.read_bytes().startswith(b"LMS backup 2 ")
-    monkeypatch.setattr(layout.BackupIndex, "MAX_BYTES", first.path.stat().st_size)
-    monkeypatch.setattr(layout, "MAX_PARTS", len(layout.decode_index(first.path.read_bytes()).parts), False)
-    for seed in (20, 21):
-        source.add_file(seed)
-        source.next_day()
-        later = write_backup(tmp_path, source, tmp_path / "journal", lambda *_: None, keep=1)
-        assert later.new_bytes < first.new_bytes / 5
-        assert verify_backup(later.path, lambda *_: None, RECOVERY).header == later.header
-
-
 def test_backup_indexes_hold_the_documented_number_of_parts() -> None:
     row_bytes = len(encode(layout.BackupPart(layout.PartKind.CHUNK, bytes(32), bytes(32), 1 << 20)))
-    assert layout.MAX_PARTS * row_bytes < layout.BackupIndex.MAX_BYTES
-    assert 7_000_000 * row_bytes < layout.LargeBackupIndex.MAX_BYTES
+    assert 7_000_000 * row_bytes < layout.BackupIndex.MAX_BYTES
 
 
 def test_files_may_fill_a_large_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -30,7 +30,7 @@ from lms_desktop.backup.errors import (
     UnsupportedBackupFormatError,
 )
 from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
-from lms_desktop.errors import Text, join_texts, translatable
+from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.system import filesystem
 from lms_desktop.system.platform_hints import (
     GRANT_BACKUP_ACCESS,
@@ -139,8 +139,10 @@ def latest_backup(folder: Path) -> Path:
             with contextlib.suppress(BackupFolderUnavailableError):
                 read_index(listing.path)  # Raises, instead of silently choosing older data.
     if not usable:
+        if listings:
+            read_index(listings[0].path)  # Raises the reason.
         raise CorruptBackupError(
-            listings[0].problem if listings else translatable("This folder contains no LMS Desktop backups"),
+            translatable("This folder contains no LMS Desktop backups"),
             location=str(folder),
             hint=translatable("Choose the folder that contains your backups."),
         )
@@ -162,10 +164,10 @@ def read_index(path: Path) -> BackupIndex:
     try:
         with filesystem.retry_if_locked(path.open, "rb") as file:
             size = path.stat().st_size  # `read` allocates as much as it is asked for.
-            raw = file.read(min(size, layout.MAX_LARGE_INDEX_BYTES) + 1)
+            raw = file.read(min(size, layout.MAX_INDEX_BYTES) + 1)
     except OSError as error:
         raise unavailable_error(path, error) from error
-    if len(raw) > layout.MAX_LARGE_INDEX_BYTES:
+    if len(raw) > layout.MAX_INDEX_BYTES:
         raise CorruptBackupError(translatable("The backup index is too large"), location=str(path))
     try:
         return layout.decode_index(raw)
@@ -336,7 +338,7 @@ def _inspect(path: Path) -> BackupListing:
         return BackupListing(
             path,
             None,
-            error.message_text,
+            as_text(error),
             isinstance(error, UnsupportedBackupFormatError | BackupFolderUnavailableError),
         )
 

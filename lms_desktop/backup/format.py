@@ -23,7 +23,7 @@ from msgspec import Meta
 
 from lms_desktop import __version__
 from lms_desktop.backup.errors import CorruptBackupError, UnsupportedBackupFormatError
-from lms_desktop.errors import translatable
+from lms_desktop.errors import earlier_version_hint, translatable
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.manifest import chunk_hash
@@ -36,16 +36,11 @@ from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.wire import Count, Hash, Number, Record, WireError, decode, encode
 
 MAGIC: Final = b"LMS backup "
-VERSION: Final = b"2"
-"""The format that is normally written. Format 1 predates the first release."""
-LARGE_VERSION: Final = b"3"
-"""The format of a backup with more than `MAX_PARTS` parts. Only the index differs."""
+VERSION: Final = 4
+"""The format number. Formats 1 to 3 belong to versions that were never published."""
 ID_BYTES: Final = 16
-MAX_INDEX_BYTES: Final = 128 << 20
-"""The largest index in format 2, which is enough to list `MAX_PARTS` parts."""
-MAX_PARTS: Final = 1_500_000
-MAX_LARGE_INDEX_BYTES: Final = 512 << 20
-"""The largest index in any format, which is enough to list 7 million parts."""
+MAX_INDEX_BYTES: Final = 512 << 20
+"""The largest index file, which is enough to list 7 million parts."""
 MAX_CONTENT_BYTES: Final = 8 << 20
 """The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
 MAX_PART_BYTES: Final = MAX_CONTENT_BYTES + backup_parts.PART_OVERHEAD
@@ -117,19 +112,10 @@ class BackupIndex(SignedRecord):
     """A backup's header and parts, signed by the machine named in the header."""
 
     TAG = domain_tag("backup")
-    MAX_BYTES = MAX_INDEX_BYTES
+    MAX_BYTES = MAX_INDEX_BYTES - 1024  # leaves room for the first line
 
     header: BackupHeader
     parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_INDEX_BYTES // 64)]
-
-
-class LargeBackupIndex(BackupIndex):
-    """The index of format 3. Releases before 0.3.0 cannot read it."""
-
-    TAG = domain_tag("large-backup")
-    MAX_BYTES = MAX_LARGE_INDEX_BYTES - 1024  # leaves room for the first line
-
-    parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_LARGE_INDEX_BYTES // 64)]
 
 
 class BackedUpEntry(Record):
@@ -150,8 +136,6 @@ class BackedUpEntries(Record):
 
 # --- Indexes ---
 
-_INDEX_TYPES: Final[dict[int, type[BackupIndex]]] = {2: BackupIndex, 3: LargeBackupIndex}
-"""The reader of each format that was ever released. Never remove one."""
 _FIRST_LINE: Final = re.compile(MAGIC + rb"(\d{1,9})(?: ([!-~]{1,64}))?\n")
 """Matches the first line of an index: the format number, and the release that wrote it.
 
@@ -166,9 +150,8 @@ def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: Signing
     Raises:
         WireError: There are too many parts.
     """
-    version = VERSION if len(parts) <= MAX_PARTS else LARGE_VERSION
-    signed = _INDEX_TYPES[int(version)](header, tuple(parts)).sign(b"", key).raw
-    return b"%s%s %s\n" % (MAGIC, version, header.program.encode()) + signed
+    signed = BackupIndex(header, tuple(parts)).sign(b"", key).raw
+    return b"%s%d %s\n" % (MAGIC, VERSION, header.program.encode()) + signed
 
 
 def decode_index(raw: bytes) -> BackupIndex:
@@ -186,15 +169,15 @@ def decode_index(raw: bytes) -> BackupIndex:
         )
     version = int(line[1])
     program = (line[2] or b"?").decode()
-    if version < min(_INDEX_TYPES):
+    if version < VERSION:
         raise UnsupportedBackupFormatError(
-            translatable("This backup is from a test version older than LMS Desktop 0.1.0"),
-            hint=translatable("Only that test version can restore it."),
+            translatable("This backup was made by an older version of LMS Desktop"),
+            hint=earlier_version_hint(),
         )
-    if version not in _INDEX_TYPES:
+    if version > VERSION:
         raise _newer_backup_error(program)
     try:
-        index = _INDEX_TYPES[version].parse(raw[line.end() :])
+        index = BackupIndex.parse(raw[line.end() :])
     except WireError as error:
         # A newer release may have added a field, so the index is not necessarily corrupt.
         if _release_number(program) > _release_number(__version__):

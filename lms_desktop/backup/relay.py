@@ -24,7 +24,7 @@ from typing import Final
 
 from lms_desktop.backup.destination import Destination
 from lms_desktop.backup.errors import BackupCancelledError
-from lms_desktop.backup.format import MAX_LARGE_INDEX_BYTES, BackupPart
+from lms_desktop.backup.format import MAX_INDEX_BYTES, BackupPart
 from lms_desktop.errors import translatable
 from lms_desktop.wire import decode, encode
 
@@ -149,7 +149,7 @@ def _send_frame(connection: socket.socket, operation: int, data: bytes) -> None:
 
 def _receive_frame(connection: socket.socket) -> tuple[int, bytes]:
     operation, length = _FRAME_HEADER.unpack(_receive(connection, _FRAME_HEADER.size))
-    if length > MAX_LARGE_INDEX_BYTES:
+    if length > MAX_INDEX_BYTES:
         raise _cancelled_error()
     return operation, _receive(connection, length)
 

@@ -2,7 +2,7 @@
 
     DRIVE/lms-year-archive-<school>-<year>/    16 hex digits of the cluster ID, and the year's ID in hex
       README.txt                               says what the folder is
-      parts/ab/<hash in hex>                   "LMS year archive 1\\n" + an `ArchivePart`
+      parts/ab/<hash in hex>                   "LMS year archive 2\\n" + an `ArchivePart`
 
 Parts are named, written and verified like those of a backup, in a folder that backup rotation never visits.
 Each part describes itself, and the ledger lists the files that belong to the school. There is therefore no
@@ -13,6 +13,7 @@ All functions block on the disk, and raise `OSError` if the drive is full, read-
 
 import tempfile
 from collections.abc import Sequence
+from itertools import islice
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -21,13 +22,15 @@ from msgspec import Meta
 from lms_desktop.backup.destination import drop_page_cache, sync_directories, write_part_file
 from lms_desktop.backup.errors import UnsupportedBackupFormatError
 from lms_desktop.backup.format import MAX_CONTENT_BYTES
-from lms_desktop.errors import translatable
+from lms_desktop.errors import earlier_version_hint, translatable
 from lms_desktop.system import filesystem
 from lms_desktop.trust.backup_parts import part_hash
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import Record, WireError, decode, encode
 
-MAGIC: Final = b"LMS year archive 1\n"
+MAGIC: Final = b"LMS year archive 2\n"
+_UNPUBLISHED_MAGIC: Final = b"LMS year archive 1\n"
+_PREFIX: Final = "lms-year-archive-"
 TARGET_PART_BYTES: Final = 4 << 20
 """Small files share a part, because each file on a FAT drive costs a cluster and several slow writes."""
 MAX_CHUNKS_PER_PART: Final = 4096
@@ -55,9 +58,23 @@ class ArchiveCopy:
     """A year's archive in `folder`, which is a drive, a folder on it, or the archive's own folder."""
 
     def __init__(self, folder: Path, cluster_id: bytes, year_id: int) -> None:
-        name = f"lms-year-archive-{cluster_id.hex()[:16]}-{year_id:x}"
+        name = f"{_PREFIX}{cluster_id.hex()[:16]}-{year_id:x}"
         self.folder = folder
         self.path = folder if folder.name == name else folder / name
+
+    def exists(self) -> bool:
+        """Return whether the drive has this archive.
+
+        Raises:
+            UnsupportedBackupFormatError: It does not, but has an archive that this release cannot read.
+        """
+        if self.path.is_dir():
+            return True
+        for other in (self.folder, *self.folder.glob(f"{_PREFIX}*")):
+            if other.name.startswith(_PREFIX):
+                for path in islice(other.glob("parts/??/" + "?" * 64), 1):
+                    self.read_part(path)
+        return False
 
     def prepare(self, description: str) -> None:
         """Create the archive if it is new, and delete the temporary files of an interrupted run."""
@@ -109,6 +126,11 @@ class ArchiveCopy:
             return ()
         if part_hash(raw).hex() != path.name.lower():
             return ()
+        if raw.startswith(_UNPUBLISHED_MAGIC):
+            raise UnsupportedBackupFormatError(
+                translatable("This year archive was made by an older version of LMS Desktop"),
+                hint=earlier_version_hint(),
+            )
         try:
             return decode(ArchivePart, raw.removeprefix(MAGIC), limit=MAX_CONTENT_BYTES).chunks
         except WireError as error:

@@ -380,7 +380,7 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
     school = source_with_files()
     written = back_up(tmp_path, school)
     newer = written.path.with_name("backup-20990101T000000Z-00000000.list")
-    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 2", b"LMS backup 4", 1))
+    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 4", b"LMS backup 5", 1))
     stray = next(iter(parts_in(tmp_path))).with_name("ab" * 32)
     stray.write_bytes(b"a part of the newer one")
     school.next_day()
@@ -391,6 +391,27 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
         folders.read_index(newer)
     with pytest.raises(UnsupportedBackupFormatError, match=f"Install version {school.header.program} or"):
         folders.latest_backup(newer.parent)
+
+
+@pytest.mark.parametrize("cluster_id", [CLUSTER, bytes(32)], ids=["same folder", "own folder"])
+def test_backup_of_an_unpublished_version_is_refused_and_left_untouched(
+    tmp_path: Path, cluster_id: bytes
+) -> None:
+    share = tmp_path / "share"
+    old = folders.school_folder(share, cluster_id)
+    files = {
+        old / "backup-20200101T000000Z-00000000.list": b"LMS backup 2 0.3.0\nindex",
+        folders.part_path(old, bytes(32)): b"part",
+    }
+    for path, content in files.items():
+        path.parent.mkdir(parents=True)
+        path.write_bytes(content)
+    with pytest.raises(UnsupportedBackupFormatError, match="08595511"):
+        folders.latest_backup(share)
+    assert "08595511" in str(folders.list_backups(share)[0].problem)
+    written = back_up(tmp_path, source_with_files(), keep=1)
+    assert folders.latest_backup(share) == written.path
+    assert {path: path.read_bytes() for path in files} == files
 
 
 def write(path: Path) -> None:

@@ -60,7 +60,7 @@ def test_signed_index_with_undisplayable_header_is_rejected(change: dict[str, An
     invalid = encode(BackupIndex(replace(school.header, **change), tuple(PARTS)))
     for body in (invalid, encode(BackupIndex(school.header, tuple(PARTS)))):
         signed = (
-            f"LMS backup 2 {school.header.program}\n".encode()
+            f"LMS backup 4 {school.header.program}\n".encode()
             + school.key.sign(BackupIndex.TAG + body)
             + body
         )
@@ -82,15 +82,17 @@ def test_trailing_bytes_are_rejected() -> None:
         layout.decode_index(encoded_index() + b"\0")
 
 
-@pytest.mark.parametrize(("version", "word"), [(b"4", "newer"), (b"1", "older"), (b"17", "newer")])
+@pytest.mark.parametrize(
+    ("version", "word"), [(b"5", "newer"), (b"2", "08595511"), (b"3", "08595511"), (b"17", "newer")]
+)
 def test_other_format_version_is_reported(version: bytes, word: str) -> None:
     with pytest.raises(UnsupportedBackupFormatError, match=word):
-        layout.decode_index(encoded_index().replace(b"LMS backup 2", b"LMS backup " + version, 1))
+        layout.decode_index(encoded_index().replace(b"LMS backup 4", b"LMS backup " + version, 1))
 
 
 @given(st.binary(max_size=300))
 def test_arbitrary_bytes_are_rejected(raw: bytes) -> None:
-    for start in (b"", b"LMS backup 2 0.1.0\n"):
+    for start in (b"", b"LMS backup 4 0.1.0\n"):
         with pytest.raises(BackupError):
             layout.decode_index(start + raw)
 
@@ -137,4 +139,4 @@ def test_entries_and_manifests_round_trip_and_reject_other_data() -> None:
 def test_newer_index_with_an_added_field_names_its_release() -> None:
     index = bytes(64) + encode((source_with_files().header, PARTS, "added"))
     with pytest.raises(UnsupportedBackupFormatError, match=r"Install version 99\.0\.0"):
-        layout.decode_index(b"LMS backup 2 99.0.0\n" + index)
+        layout.decode_index(b"LMS backup 4 99.0.0\n" + index)

@@ -12,19 +12,19 @@ from lms_desktop.backup.year_archive import ArchiveCopy, ArchivedChunk, ArchiveI
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 
 
-def test_format_1_is_read_and_a_newer_one_is_reported(tmp_path: Path) -> None:
+def test_format_2_is_read_and_a_newer_one_is_reported(tmp_path: Path) -> None:
     folder = tmp_path / "lms-year-archive-0001020304050607-ff"
     (folder / "parts").mkdir(parents=True)
     digest = chunk_hash(b"ab")
     write_part_file(
-        folder, b"LMS year archive 1\n\x91\x91\x92\x93\x02\x02\x91\xc4\x20" + digest + b"\xc4\x02ab"
+        folder, b"LMS year archive 2\n\x91\x91\x92\x93\x02\x02\x91\xc4\x20" + digest + b"\xc4\x02ab"
     )
     copy = ArchiveCopy(tmp_path, bytes(range(32)), 255)
     (part,) = copy.list_parts()
     assert copy.read_part(part) == (ArchivedChunk(Manifest(2, 2, (digest,)), b"ab"),)
 
     part.unlink()
-    write_part_file(folder, b"LMS year archive 2\n")
+    write_part_file(folder, b"LMS year archive 3\n")
     with pytest.raises(UnsupportedBackupFormatError):
         copy.read_part(copy.list_parts()[0])
 
@@ -56,3 +56,17 @@ def test_an_unreadable_folder_hides_only_its_own_parts(
 
     monkeypatch.setattr(Path, "glob", fail)
     assert copy.list_parts() == [intact]
+
+
+def test_archive_of_an_unpublished_version_is_refused_and_left_untouched(tmp_path: Path) -> None:
+    old = ArchiveCopy(tmp_path, bytes(32), 1)
+    old.prepare("Old")
+    write_part_file(old.path, b"LMS year archive 1\n\x91\x90")
+    before = {path: path.read_bytes() for path in old.path.rglob("*") if path.is_file()}
+    for folder in (tmp_path, old.path):
+        with pytest.raises(UnsupportedBackupFormatError, match="08595511"):
+            ArchiveCopy(folder, bytes(range(32)), 1).exists()
+    new = ArchiveCopy(tmp_path, bytes(range(32)), 1)
+    new.prepare("New")
+    assert new.exists()
+    assert {path: path.read_bytes() for path in before} == before

@@ -334,7 +334,7 @@ async def load_year_archive(
     """
     year = await _require_year(session, year_id)
     copy = ArchiveCopy(folder, session.cluster_id, year_id)
-    if not await _on_drive(copy, copy.path.is_dir):
+    if not await _on_drive(copy, copy.exists):
         raise InvalidFileError(
             _("This school's year archive {year} was not found.").format(year=year.name),
             location=str(folder),

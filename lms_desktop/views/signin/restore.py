@@ -134,7 +134,7 @@ class RestoreView(QWidget):
         self.backup.clear()
         for backup in backups:
             self.backup.addItem(
-                _("{name}: damaged").format(name=backup.path.name)
+                _("{name}: cannot be restored").format(name=backup.path.name)
                 if backup.error
                 else _("{school}, {when} UTC").format(
                     school=backup.school, when=format_datetime(backup.created_ms, DISPLAY_ZONE, now_ms())
@@ -186,9 +186,7 @@ class RestoreView(QWidget):
         if backup is None:
             self._backup_summary.setText("")
         elif backup.error:
-            self._backup_summary.setText(
-                _("This backup cannot be restored: {problem}.").format(problem=backup.error)
-            )
+            self._backup_summary.setText(backup.error)
         else:
             coverage = backup.contents
             self._backup_summary.setText(

@@ -94,7 +94,7 @@ def truncate_list(share: Path, _key: RecoveryKey) -> None:
 
 def bump_format_version(share: Path, _key: RecoveryKey) -> None:
     path = list_path(share)
-    path.write_bytes(path.read_bytes().replace(b"LMS backup 2", b"LMS backup 4", 1))
+    path.write_bytes(path.read_bytes().replace(b"LMS backup 4", b"LMS backup 5", 1))
 
 
 def flip_bit(share: Path, _key: RecoveryKey) -> None:
