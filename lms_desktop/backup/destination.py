@@ -9,7 +9,6 @@ therefore synced before the index that lists them, and the index before any olde
 
 import contextlib
 import errno
-import os
 import secrets
 import shutil
 from collections.abc import Callable, Iterator
@@ -141,17 +140,21 @@ class _Folder:
     def _prune(self, newest: Path, keep: int) -> None:
         """Delete all but the `keep` most up-to-date backups, then any unreferenced parts.
 
+        Only good backups count against a good one, and none is deleted unless `newest` is good.
         No part is deleted while there is an index whose parts are unknown.
         """
         listings = folders.list_backups(self._school_dir)
-        usable = [listing.path for listing in listings if listing.header is not None]
-        for path in usable[keep:]:
-            if path != newest:
+        readable = [listing.path for listing in listings if listing.header is not None]
+        good = [listing.path for listing in listings if not listing.problem]
+        kept = {newest, *readable[:keep]}
+        kept.update(good[:keep] if newest in good else good)
+        for path in readable:
+            if path not in kept:
                 filesystem.remove(path, missing_ok=True)
         if any(listing.parts_unknown for listing in listings):
             return
         referenced = set[str]()
-        for path in {newest, *usable[:keep]}:
+        for path in kept:
             referenced.update(part.hash.hex() for part in folders.read_index(path).parts)
         unreferenced = [path for path in self._school_dir.glob("parts/??/*") if path.name not in referenced]
         for path in unreferenced:
@@ -189,7 +192,7 @@ def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
         with temporary.open("xb") as file:
             file.write(data)
             filesystem.fsync(file)
-            drop_page_cache(file.fileno())
+            folders.drop_page_cache(file.fileno())
         if read_back and filesystem.read(temporary) != data:
             raise read_back_error()
         filesystem.replace(temporary, path)
@@ -197,13 +200,6 @@ def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
         with contextlib.suppress(OSError):
             filesystem.remove(temporary, missing_ok=True)
         raise
-
-
-def drop_page_cache(descriptor: int) -> None:
-    """Make the next read come from the disk."""
-    if hasattr(os, "posix_fadvise"):
-        with contextlib.suppress(OSError):
-            os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def to_backup_error(school_dir: Path, error: OSError) -> BackupError:

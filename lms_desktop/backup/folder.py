@@ -38,6 +38,7 @@ from lms_desktop.system.platform_hints import (
     SERVICE_PATH_LIMITS,
 )
 from lms_desktop.trust import backup_parts
+from lms_desktop.trust.envelope import ZERO_HASH
 from lms_desktop.trust.primitives import EncryptionKey
 
 PREFIX: Final = "lms-backup-"
@@ -60,7 +61,8 @@ class BackupListing:
 
     Attributes:
         path: Its index file.
-        header: None if the backup is unusable, in which case `problem` says why.
+        header: None if the index cannot be read.
+        problem: Why the backup cannot be restored, or "" if its index shows no reason.
         parts_unknown: The index is unreadable or has another format but may be valid, so no parts may be
             pruned.
     """
@@ -91,8 +93,8 @@ def part_path(school_dir: Path, hash_of_part: bytes) -> Path:
 def list_backups(folder: Path) -> list[BackupListing]:
     """List the backups in a backup folder or one school's subfolder, most up to date first.
 
-    They are ordered by epoch, log index and then creation time, with unusable ones last. Creation time alone
-    would mislead: clocks can be wrong, and a disconnected machine keeps backing up stale data.
+    They are ordered by epoch, log index and then creation time, with unreadable ones last. Creation time
+    alone would mislead: clocks can be wrong, and a disconnected machine keeps backing up stale data.
 
     Raises:
         BackupFolderUnavailableError: The folder cannot be read.
@@ -133,20 +135,20 @@ def latest_backup(folder: Path) -> Path:
             a later backup.
     """
     listings = list_backups(folder)
-    usable = [listing for listing in listings if listing.header is not None]
+    usable = [listing for listing in listings if not listing.problem]
     for listing in listings:
         if listing.parts_unknown and (not usable or listing.path.name > usable[0].path.name):
             with contextlib.suppress(BackupFolderUnavailableError):
                 read_index(listing.path)  # Raises, instead of silently choosing older data.
     if not usable:
         if listings:
-            read_index(listings[0].path)  # Raises the reason.
+            read_restorable_index(listings[0].path)  # Raises the reason.
         raise CorruptBackupError(
             translatable("This folder contains no LMS Desktop backups"),
             location=str(folder),
             hint=translatable("Choose the folder that contains your backups."),
         )
-    if len({listing.header.cluster_id for listing in usable if listing.header is not None}) > 1:
+    if len({listing.header.cluster_id for listing in listings if listing.header is not None}) > 1:
         raise BackupError(
             translatable("This folder has backups of more than one school"),
             location=str(folder),
@@ -176,6 +178,21 @@ def read_index(path: Path) -> BackupIndex:
         raise
 
 
+def read_restorable_index(path: Path) -> BackupIndex:
+    """Like `read_index`, but also raise `CorruptBackupError` for a backup that is marked as damaged."""
+    backup = read_index(path)
+    if backup.header.is_damaged:
+        raise _damaged_log_error(path)
+    return backup
+
+
+def drop_page_cache(descriptor: int) -> None:
+    """Make the next read come from the disk."""
+    if hasattr(os, "posix_fadvise"):
+        with contextlib.suppress(OSError):
+            os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def read_part(school_dir: Path, part: BackupPart) -> bytes:
     """Read a part's ciphertext and verify its size and hash.
 
@@ -186,6 +203,7 @@ def read_part(school_dir: Path, part: BackupPart) -> bytes:
     path = part_path(school_dir, part.hash)
     try:
         with filesystem.retry_if_locked(path.open, "rb") as file:
+            drop_page_cache(file.fileno())
             ciphertext = file.read(part.size + 1)
     except FileNotFoundError as error:
         if not school_dir.is_dir():
@@ -209,17 +227,19 @@ def verify_backup(path: Path, progress: ProgressCallback, key: EncryptionKey | N
     """Verify every part of the backup whose index is at `path`, and return the index.
 
     Args:
-        key: The recovery key. If given, each part is also decrypted and checked against its name.
+        key: The recovery key. If given, each part is also decrypted and checked against its name, and
+            the log's hash chain is recomputed. Otherwise the writer's signed check of the chain is trusted.
 
     Raises:
-        CorruptBackupError: A part is missing or corrupt.
+        CorruptBackupError: A part is missing or corrupt, or the log is damaged.
         BackupFolderUnavailableError: The folder cannot be read.
     """
-    backup = read_index(path)
+    backup = read_restorable_index(path)
     total = sum(part.size for part in backup.parts)
     done = 0
     progress(done, total)
     names_key = b""
+    head = ZERO_HASH
     for part in backup.parts:
         if key is None:
             read_part(path.parent, part)
@@ -227,8 +247,12 @@ def verify_backup(path: Path, progress: ProgressCallback, key: EncryptionKey | N
             content = read_decrypted_part(path.parent, backup.header, part, key)
             names_key = names_key or backup_parts.derive_names_key(_genesis(part, content))
             layout.verify_part_name(names_key, part, content)
+            if part.kind is PartKind.ENTRIES:
+                head = layout.extend_chain(head, layout.decode_entries(content))
         done += part.size
         progress(done, total)
+    if key is not None and head != backup.header.head:
+        raise _damaged_log_error(path)
     return backup
 
 
@@ -333,7 +357,8 @@ def _locked_error(path: Path) -> BackupFolderLockedError:
 
 def _inspect(path: Path) -> BackupListing:
     try:
-        return BackupListing(path, read_index(path).header)
+        header = read_index(path).header
+        return BackupListing(path, header, as_text(_damaged_log_error(path)) if header.is_damaged else "")
     except (CorruptBackupError, UnsupportedBackupFormatError, BackupFolderUnavailableError) as error:
         return BackupListing(
             path,
@@ -348,4 +373,12 @@ def _corrupt_part_error(message: Text, path: Path) -> CorruptBackupError:
         message,
         location=str(path),
         hint=translatable("Choose another backup, or make a new one."),
+    )
+
+
+def _damaged_log_error(path: Path) -> CorruptBackupError:
+    return CorruptBackupError(
+        translatable("This backup was made from damaged records, and cannot be restored"),
+        location=path.name,
+        hint=translatable("Choose an earlier backup. Keep this one too, because it has the later work."),
     )

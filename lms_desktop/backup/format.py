@@ -25,6 +25,7 @@ from lms_desktop import __version__
 from lms_desktop.backup.errors import CorruptBackupError, UnsupportedBackupFormatError
 from lms_desktop.errors import earlier_version_hint, translatable
 from lms_desktop.trust import backup_parts
+from lms_desktop.trust.envelope import entry_head
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.manifest import chunk_hash
 from lms_desktop.trust.primitives import (
@@ -81,6 +82,8 @@ class BackupHeader(Record):
         created: The machine's local clock, in UTC milliseconds.
         index: The last entry included; `head`, `digest` and `timestamp` refer to it.
         program: The LMS Desktop version.
+        is_damaged: The machine's log had altered or unreadable entries, so this backup cannot be restored by
+            itself. It has the files and every entry that could be read.
     """
 
     cluster_id: Hash
@@ -97,6 +100,7 @@ class BackupHeader(Record):
     timestamp: DisplayTime
     counts: BackupCounts
     program: DisplayLine
+    is_damaged: bool
 
 
 class BackupPart(Record, gc=False):
@@ -247,6 +251,13 @@ def decode_entries(content: bytes) -> BackedUpEntries:
         return decode(BackedUpEntries, content, limit=MAX_CONTENT_BYTES)
     except WireError as error:
         raise _wrong_content_error() from error
+
+
+def extend_chain(head: bytes, batch: BackedUpEntries) -> bytes:
+    """Return the head of the log's hash chain after `batch`, given the head before it."""
+    for index, entry in enumerate(batch.entries, batch.first):
+        head = entry_head(head, index, entry.term, entry.type, entry.timestamp, entry.payload)
+    return head
 
 
 def encode_manifests(manifests: Iterable[bytes]) -> bytes:

@@ -36,7 +36,7 @@ class BackupSource(Protocol):
 
     @property
     def header(self) -> BackupHeader:
-        """The backup's header. The writer fills in `counts.missing`."""
+        """The backup's header. `entries` may set `is_damaged`, and the writer fills in `counts.missing`."""
 
     genesis: bytes
     key: SigningKey
@@ -87,6 +87,7 @@ def write_backup(
     Args:
         journal: A local file that lets an interrupted backup resume.
         keep: How many of the school's most up-to-date backups to retain, or None to prune nothing.
+            Damaged backups never displace good ones, so up to `keep` of each remain.
         reuse_unchanged: If a backup of the same UTC day has the same contents, verify it and return its path
             instead of adding one, which could push out an older one. The returned header still has the time
             of this call.

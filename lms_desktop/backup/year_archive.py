@@ -19,8 +19,9 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.backup.destination import drop_page_cache, sync_directories, write_part_file
+from lms_desktop.backup.destination import sync_directories, write_part_file
 from lms_desktop.backup.errors import UnsupportedBackupFormatError
+from lms_desktop.backup.folder import drop_page_cache
 from lms_desktop.backup.format import MAX_CONTENT_BYTES
 from lms_desktop.errors import earlier_version_hint, translatable
 from lms_desktop.system import filesystem

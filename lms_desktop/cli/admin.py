@@ -30,7 +30,7 @@ import msgspec
 
 from lms_desktop import config
 from lms_desktop.backup import folder as folders
-from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
+from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError, CorruptBackupError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
 from lms_desktop.backup.relay import TOKEN_VARIABLE, RelayedDestination
@@ -46,6 +46,8 @@ from lms_desktop.cli.reporting import (
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
 from lms_desktop.client.machines.restore import (
+    DAMAGED_BACKUPS_WARNING,
+    MISSING_FILES_WARNING,
     UNDO_WARNING,
     RestoreResult,
     restore_school,
@@ -66,12 +68,13 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.node.upgrade import require_current
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system.drives import is_on_own_disk
-from lms_desktop.system.filesystem import is_writable
+from lms_desktop.system.filesystem import is_writable, remove
 from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.system.platform_hints import GRANT_BACKUP_WRITE_ACCESS
 from lms_desktop.system.subprocesses import (
@@ -298,6 +301,7 @@ def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> Wr
         backup = write_backup(
             folder, source, data_dir / JOURNAL_FILE, progress, keep=keep, reuse_unchanged=not options.lines
         )
+    _report_damage(data_dir, backup)
     if not is_on_own_disk(folder, data_dir):
         _record_as_latest(data_dir, backup)
     return backup
@@ -310,8 +314,20 @@ def _relay(options: argparse.Namespace, progress: ProgressCallback) -> int:
         _backing_up(options.data) as source,
     ):
         backup = write_to(destination, source, options.data / RELAY_JOURNAL_FILE, progress)
+    _report_damage(options.data, backup)
     _record_as_latest(options.data, backup)
     return backup.new_bytes
+
+
+def _report_damage(data_dir: Path, backup: WrittenBackup) -> None:
+    """Set or clear the node's alarm. Raise `CorruptBackupError` for a damaged backup, so it never counts."""
+    marker = data_dir / last_backup.DAMAGED_FILE
+    if backup.header.is_damaged:
+        with contextlib.suppress(OSError):  # A failing disk must not hide the message.
+            marker.touch()
+        alarm = Alarm.BACKUP_DAMAGED
+        raise CorruptBackupError(translatable(alarm.message), hint=translatable(alarm.remedy))
+    remove(marker, missing_ok=True)
 
 
 def _record_as_latest(data_dir: Path, backup: WrittenBackup) -> None:
@@ -349,8 +365,8 @@ def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[Back
             backups.append(BackupInfo(backup.path.name, summary, "", 0, 0, 0, BackupContents(*[0] * 9)))
         else:
             school = (header.school, header.machine, header.created, header.epoch)
-            backups.append(BackupInfo(backup.path.name, "", *school, summarize_contents(header)))
-            summary = f"{header.school}: {describe_contents(header.counts, header.index)}"
+            backups.append(BackupInfo(backup.path.name, backup.problem, *school, summarize_contents(header)))
+            summary = backup.problem or f"{header.school}: {describe_contents(header.counts, header.index)}"
         if not options.lines:
             print(f"{backup.path.name}\n  {summary}")
     return backups
@@ -358,6 +374,8 @@ def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[Back
 
 def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
     path = _select_backup(options)
+    if options.list is None:  # A damaged latest backup must not pass because an earlier one is good.
+        path = folders.list_backups(path.parent)[0].path
     key = _prompt_recovery_key().encryption if options.open else None
     header = folders.verify_backup(path, progress, key).header
     message = translatable("{name} is intact.", name=path.name)
@@ -372,8 +390,10 @@ def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
 
 def _restore(options: argparse.Namespace, progress: ProgressCallback) -> str:
     path = _select_backup(options)
-    header = folders.read_index(path).header
+    header = folders.read_restorable_index(path).header
     print(f"{path}\n{header.school}: {describe_contents(header.counts, header.index)}.")
+    if folders.list_backups(path.parent)[0].problem:
+        print(_(DAMAGED_BACKUPS_WARNING))
     print(_(UNDO_WARNING))
     recovery_key = getpass.getpass(_("Recovery key: "))
     username, passphrase = ("", "") if options.kit_only else _prompt_credentials()
@@ -395,6 +415,8 @@ def _restore(options: argparse.Namespace, progress: ProgressCallback) -> str:
         "create a new provisioning file so that the other computers can rejoin."
     ).format(school=restored.school, epoch=restored.epoch)
     print(f"\n{message}")
+    if restored.missing_files:
+        print(_(MISSING_FILES_WARNING), *restored.missing_files, sep="\n  ")
     if not username:
         print(_("If no administrator can sign in, first run “lms-desktop admin appoint”."))
     return message

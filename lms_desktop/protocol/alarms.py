@@ -283,6 +283,18 @@ class Alarm(Enum):
         N_("This computer has not completed a backup for two days. {reason}"),
         N_("Check the backup folder, then run a backup."),
     )
+    BACKUP_DAMAGED = _AlarmSpec(
+        "backup_damaged",
+        N_(
+            "The school's records on this computer are damaged. Its latest backup has the new work, but is "
+            "marked as damaged and cannot be restored. Earlier good backups are kept."
+        ),
+        N_(
+            "Keep every backup drive. Back up on another storage computer or, if there is none, export "
+            "recent grades and submissions now. Then follow “If a backup is damaged” in the administrator's "
+            "guide."
+        ),
+    )
     OUTBOX_CORRUPT = _AlarmSpec(
         "outbox_corrupt",
         N_("The queue of unsynced work on this computer was damaged and has been archived as {file}."),
@@ -393,6 +405,7 @@ STORAGE_ALARMS: Final = (
     Alarm.BLOB_STORE_FULL,
     Alarm.BLOB_STORE_DAMAGED,
     Alarm.BLOBS_MISSING,
+    Alarm.BACKUP_DAMAGED,
     Alarm.SNAPSHOTS_LARGE,
 )
 """Alarms that are gossiped, so that administrators see them on any computer."""

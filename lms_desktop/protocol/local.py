@@ -1121,6 +1121,10 @@ class RestoreChunk(Request[None]):
     data: bytes
 
 
+class ListUnrestoredFiles(Request[Annotated[tuple[Text, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """Name the files that the restored ledger refers to, but that this machine lacks."""
+
+
 class FinishRestore(Request[None]):
     """Complete the restore with a signed `SchoolRecovery`. Responds once the school is running."""
 

@@ -131,6 +131,28 @@ def list_file_uses(db: Database, course: int) -> list[FileUseRow]:
     return uses
 
 
+def describe_stored_files(db: Database, course: int) -> list[tuple[bytes, str | None, str | None]]:
+    """Return (manifest hash, title of the assignment or material, student's name) for a course's files.
+
+    Erased and freed files are omitted. The title or name is None for a file that has none.
+    """
+    sql = f"""
+        SELECT * FROM (
+            SELECT f.manifest, (
+                SELECT title FROM school_assignments a JOIN school_revisions USING (revision)
+                WHERE a.course = :course AND f.assignment IN (a.assignment, a.stable_id)) AS title,
+                (SELECT name FROM school_people WHERE person = f.student) AS name
+            FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES}) f
+            UNION SELECT manifest, NULL, NULL FROM school_images WHERE course = :course
+            UNION SELECT quiz_manifest, title, NULL
+            FROM school_assignments JOIN school_revisions USING (revision) WHERE course = :course
+            UNION SELECT manifest, title, NULL FROM school_revisions WHERE item IN (
+                SELECT material FROM school_materials WHERE course = :course
+                UNION ALL SELECT assignment FROM {_ASSIGNMENTS})
+        ) WHERE manifest <> zeroblob(32) AND {archive_year_sql("manifest")} IS NULL ORDER BY title, name"""
+    return db.execute(sql, {"course": course}).fetchall()
+
+
 def iter_needed_files(db: Database) -> Iterator[list[bytes]]:
     """Yield the manifest hashes that nodes and backups keep even if they are freed, one course at a time."""
     yield material_manifests(db)

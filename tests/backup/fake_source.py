@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from random import Random
 
-from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
+from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader, extend_chain
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from lms_desktop.wire import encode
@@ -24,6 +24,7 @@ class FakeSource:
         self.raw_manifests: list[bytes] = []
         self.chunks: dict[bytes, bytes] = {}
         self.missing = 0
+        self.is_damaged = False
         self._day = 0
         self._minute = 0
 
@@ -46,11 +47,12 @@ class FakeSource:
             1,
             1_700_000_000_000 + self._day * 86_400_000 + self._minute * 60_000,
             len(self.rows),
-            bytes(32),
+            extend_chain(bytes(32), BackedUpEntries(1, tuple(self.rows))),
             bytes(32),
             self.rows[-1].timestamp,
             BackupCounts(1, 2, 3, 4, len(self.raw_manifests), 5, 0),
             "0.1.0",
+            self.is_damaged,
         )
 
     def next_day(self) -> None:

@@ -139,6 +139,44 @@ def test_newer_backup_with_shorter_log_does_not_displace_others(tmp_path: Path) 
     folders.verify_backup(written, check_progress, RECOVERY)
 
 
+def test_damaged_backups_displace_only_each_other_and_expire_after_a_repair(tmp_path: Path) -> None:
+    school = source_with_files()
+
+    def next_backup(*, is_damaged: bool, keep: int = 2) -> Path:
+        school.next_day()
+        school.add_file(len(school.rows))
+        school.is_damaged = is_damaged
+        return back_up(tmp_path, school, keep=keep).path
+
+    def remaining() -> list[Path]:
+        return sorted(tmp_path.glob("share/*/*.list"))
+
+    good = [next_backup(is_damaged=False, keep=3) for _ in range(3)]
+    damaged = [next_backup(is_damaged=True) for _ in range(4)]
+    assert remaining() == good + damaged[-2:]
+    assert_contains(damaged[-1], school)
+    assert folders.latest_backup(tmp_path / "share") == good[-1]
+    for path in good:
+        folders.verify_backup(path, check_progress, RECOVERY)
+    with pytest.raises(CorruptBackupError, match="damaged records"):
+        folders.verify_backup(damaged[-1], check_progress)
+
+    repaired = next_backup(is_damaged=False)
+    assert remaining() == [good[-1], damaged[-1], repaired]
+    latest = next_backup(is_damaged=False)
+    assert remaining() == [repaired, latest]
+
+
+def test_verification_with_the_key_recomputes_the_hash_chain(tmp_path: Path) -> None:
+    school = source_with_files()
+    header = school.header
+    school.rows[1] = replace(school.rows[1], payload=b"altered")
+    path = back_up(tmp_path, school).path
+    path.write_bytes(layout.encode_index(header, folders.read_index(path).parts, school.key))
+    with pytest.raises(CorruptBackupError, match="damaged records"):
+        folders.verify_backup(path, check_progress, RECOVERY)
+
+
 def test_only_backup_is_never_pruned(tmp_path: Path) -> None:
     written = back_up(tmp_path, source_with_files(), keep=1)
     assert folders.latest_backup(tmp_path / "share") == written.path

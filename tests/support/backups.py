@@ -1,10 +1,15 @@
 """Backs up a school of real nodes, and restores it, through the client API."""
 
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
+from lms_desktop.backup import folder as folders
+from lms_desktop.backup.format import PartKind
 from lms_desktop.client.machines import backup, restore
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.protocol.local import CompletedBackup
 from tests.support.polling import eventually
 
@@ -35,3 +40,23 @@ async def restore_latest(
         passphrase=passphrase,
         on_progress=lambda result, total: None,
     )
+
+
+def flip_bit(data: bytes, offset: int = -1) -> bytes:
+    changed = bytearray(data)
+    changed[offset] ^= 1
+    return bytes(changed)
+
+
+def flip_log_bit(data_dir: Path, index: int) -> None:
+    """Change one bit of a log entry on a stopped node. A second call undoes it."""
+    with closing(sqlite3.connect(data_dir / LEDGER_FILE)) as db, db:
+        db.create_function("flip", 1, lambda payload: flip_bit(payload, len(payload) // 2))
+        db.execute("UPDATE raft_log SET payload = flip(payload) WHERE idx = ?", (index,))
+
+
+def last_part(folder: Path, kind: PartKind) -> Path:
+    """Return the last part of this kind in the latest good backup."""
+    index = folders.latest_backup(folder)
+    parts = [part for part in folders.read_index(index).parts if part.kind is kind]
+    return folders.part_path(index.parent, parts[-1].hash)

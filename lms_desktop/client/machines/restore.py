@@ -29,6 +29,7 @@ from lms_desktop.protocol.local import (
     FinishRestore,
     GetIdentity,
     GetRestoredState,
+    ListUnrestoredFiles,
     RestoreChunk,
     RestoredState,
     RestoreEntries,
@@ -49,11 +50,22 @@ from lms_desktop.wire import decode
 
 STEP_TIMEOUT_S: Final = 120.0
 """The time allowed for the node to apply one backup part of about 1 MiB."""
+SCAN_TIMEOUT_S: Final = 3600.0
+"""The time allowed for the node to look up every file of the school."""
+READ_ATTEMPTS: Final = 2
 
 UNDO_WARNING: Final = N_(
     "Restoring undoes the passphrase resets and changes, deactivations and erasures made after the backup's "
     "date, so old passphrases and invitations work again. Repeat them before other computers join. The "
     "dashboard will offer to reset passphrases."
+)
+DAMAGED_BACKUPS_WARNING: Final = N_(
+    "The latest backup is damaged, so an earlier one will be restored, without the later work. Keep this "
+    "drive and the old computer as they are, because they have that work. Use another drive for new backups."
+)
+MISSING_FILES_WARNING: Final = N_(
+    "The school was restored without these files, which are damaged or missing in the backup. Keep the old "
+    "computers and your other backups, and ask the authors for their copies."
 )
 
 ProgressCallback = Callable[[int, int], None]
@@ -72,11 +84,17 @@ class AvailableBackup:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """A restored school. `epoch` is the new epoch; creating the school started the first."""
+    """A restored school.
+
+    Attributes:
+        epoch: The new epoch. Creating the school started the first.
+        missing_files: Localised lines that name what could not be restored.
+    """
 
     school: str
     epoch: int
     contents: BackupContents
+    missing_files: tuple[str, ...]
 
 
 async def find_backups(folder: Path) -> tuple[AvailableBackup, ...]:
@@ -120,13 +138,13 @@ async def restore_school(
 
     Raises:
         InvalidInputError: The recovery key is malformed or belongs to another school.
-        InvalidFileError: The backup is damaged or forged, or needs another release.
+        InvalidFileError: The backup's log is damaged or forged, its drive fails, or it needs another release.
         SignInError: The administrator's credentials are wrong, or the kit is not registered in the backup.
         NodeRequestError: The node rejected a step.
     """
     recovery = parse_recovery_key(recovery_key)
     with _convert_backup_errors():
-        backup_index = await asyncio.to_thread(folders.read_index, backup)
+        backup_index = await asyncio.to_thread(folders.read_restorable_index, backup)
     if backup_index.header.recovery_public != recovery.encryption.public:
         raise InvalidInputError(
             _("This recovery key is for a different school."),
@@ -134,9 +152,10 @@ async def restore_school(
         )
     await link.call(StartRestore(), timeout_s=STEP_TIMEOUT_S)  # the node may still be starting
     try:
-        return await _RestoreJob(link, backup.parent, backup_index, recovery, on_progress).run(
-            normalize_username(username), passphrase
-        )
+        with _convert_backup_errors():
+            return await _RestoreJob(link, backup.parent, backup_index, recovery, on_progress).run(
+                normalize_username(username), passphrase
+            )
     except BaseException:
         with contextlib.suppress(Exception):  # do not mask the original error
             await link.call(CancelRestore(), timeout_s=STEP_TIMEOUT_S)
@@ -160,6 +179,7 @@ class _RestoreJob:
         self._recovery = recovery
         self._on_progress = on_progress
         self._genesis = b""
+        self._damaged: list[PartKind] = []
         self._done = 0
         self._total = sum(part.size for part in backup.parts)
 
@@ -178,22 +198,46 @@ class _RestoreJob:
         envelope = await self._sign_new_epoch(state, username, passphrase)
         await self._restore_blobs()
         await self._restore_values()
+        missing_files = await self._list_missing_files()
         await self._link.call(FinishRestore(envelope.raw), timeout_s=STEP_TIMEOUT_S)
         await self._link.hello()
-        return RestoreResult(header.school, state.epoch + 1, summarize_contents(header))
+        return RestoreResult(header.school, state.epoch + 1, summarize_contents(header), missing_files)
 
     def _parts(self, kind: PartKind) -> list[BackupPart]:
         return [part for part in self._backup.parts if part.kind is kind]
 
     async def _decrypt(self, part: BackupPart) -> bytes:
-        with _convert_backup_errors():
-            return await asyncio.to_thread(
-                folders.read_decrypted_part,
-                self._folder,
-                self._backup.header,
-                part,
-                self._recovery.encryption,
-            )
+        return await asyncio.to_thread(
+            folders.read_decrypted_part, self._folder, self._backup.header, part, self._recovery.encryption
+        )
+
+    async def _read_unless_damaged(self, part: BackupPart) -> bytes | None:
+        """Return a part's verified content, or None if it is damaged or on a bad sector.
+
+        Raises:
+            BackupError: The whole drive has failed or access is denied, so a later attempt may succeed.
+        """
+        for _attempt in range(READ_ATTEMPTS):
+            try:
+                content = await self._decrypt(part)
+                layout.verify_part_name(backup_parts.derive_names_key(self._genesis), part, content)
+            except BackupError as error:
+                if isinstance(error.__cause__, PermissionError):
+                    raise
+                await self._decrypt(self._backup.parts[0])  # Raises if the drive was unplugged.
+            else:
+                return content
+        self._damaged.append(part.kind)
+        return None
+
+    async def _list_missing_files(self) -> tuple[str, ...]:
+        if not self._damaged and not self._backup.header.counts.missing:
+            return ()
+        lines = list(map(str, await self._link.call(ListUnrestoredFiles(), timeout_s=SCAN_TIMEOUT_S)))
+        # The ledger does not list autosaves or their files, so they cannot be named.
+        if len(self._damaged) > len(lines) or set(self._damaged) - {PartKind.CHUNK}:
+            lines.append(_("Some autosaved work that was not submitted yet may be missing."))
+        return tuple(lines)
 
     def _report_progress(self, part: BackupPart) -> None:
         self._done += part.size
@@ -202,39 +246,47 @@ class _RestoreJob:
     async def _restore_entries(self, part: BackupPart) -> None:
         content = await self._decrypt(part)
         if not self._genesis:
-            with _convert_backup_errors():
-                entries = layout.decode_entries(content).entries
+            entries = layout.decode_entries(content).entries
             self._genesis = entries[0].payload if entries else b""
         await self._link.call(RestoreEntries(content), timeout_s=STEP_TIMEOUT_S)
         self._report_progress(part)
 
     async def _restore_blobs(self) -> None:
         """Send the manifests, then only the chunks that the node lacks after any earlier attempt."""
-        names = backup_parts.derive_names_key(self._genesis)
         missing: set[bytes] = set()
         for part in self._parts(PartKind.MANIFESTS):
-            content = await self._decrypt(part)
-            with _convert_backup_errors():
-                layout.verify_part_name(names, part, content)
-                manifests = layout.decode_manifests(content)
-            for raw in manifests:
-                for chunk in await self._link.call(RestoreManifest(raw)):
-                    missing.add(backup_parts.part_name(names, PartKind.CHUNK, chunk))
+            missing |= await self._restore_manifests(part)
             self._report_progress(part)
+        if self._damaged:  # One part describes thousands of files. Other backups describe most of them too.
+            for part in await asyncio.to_thread(self._other_manifest_parts):
+                missing |= await self._restore_manifests(part)
         for part in self._parts(PartKind.CHUNK):
-            if part.name in missing:
-                chunk = await self._decrypt(part)
-                with _convert_backup_errors():
-                    layout.verify_part_name(names, part, chunk)
+            if part.name in missing and (chunk := await self._read_unless_damaged(part)) is not None:
                 await self._link.call(RestoreChunk(chunk_hash(chunk), chunk), timeout_s=STEP_TIMEOUT_S)
             self._report_progress(part)
 
+    async def _restore_manifests(self, part: BackupPart) -> set[bytes]:
+        """Send a part's manifests, and return the part names of the chunks that the node lacks."""
+        content = await self._read_unless_damaged(part)
+        if content is None:
+            return set()
+        names = backup_parts.derive_names_key(self._genesis)
+        return {
+            backup_parts.part_name(names, PartKind.CHUNK, chunk)
+            for raw in layout.decode_manifests(content)
+            for chunk in await self._link.call(RestoreManifest(raw))
+        }
+
+    def _other_manifest_parts(self) -> set[BackupPart]:
+        listings = folders.list_backups(self._folder)
+        indexes = (folders.read_index(listing.path) for listing in listings if listing.header is not None)
+        parts = {part for index in indexes for part in index.parts if part.kind is PartKind.MANIFESTS}
+        return parts.difference(self._backup.parts)
+
     async def _restore_values(self) -> None:
         for part in self._parts(PartKind.VALUES):
-            content = await self._decrypt(part)
-            with _convert_backup_errors():
-                layout.verify_part_name(backup_parts.derive_names_key(self._genesis), part, content)
-            await self._link.call(RestoreValues(content), timeout_s=STEP_TIMEOUT_S)
+            if content := await self._read_unless_damaged(part):
+                await self._link.call(RestoreValues(content), timeout_s=STEP_TIMEOUT_S)
             self._report_progress(part)
 
     async def _sign_new_epoch(self, state: RestoredState, username: str, passphrase: str) -> Envelope:
@@ -304,7 +356,7 @@ async def _authenticate_administrator(
 
 def _to_listing(backup: folders.BackupListing) -> AvailableBackup:
     header = backup.header
-    if header is None:
+    if header is None or backup.problem:
         return AvailableBackup(backup.path, "", 0, BackupContents(*[0] * 9), str(backup.problem))
     return AvailableBackup(backup.path, header.school, header.created, summarize_contents(header), "")
 

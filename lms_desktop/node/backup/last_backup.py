@@ -24,6 +24,8 @@ from lms_desktop.system import filesystem
 from lms_desktop.wire import WireError
 
 FILE: Final = "last-backup.json"
+DAMAGED_FILE: Final = "last-backup-damaged"
+"""Exists while this machine's latest backup is marked as damaged, so that the alarm survives a restart."""
 REQUEST_TIMEOUT_S: Final = 2.0
 MAX_CLOCK_SKEW_MS: Final = 120_000
 STARTUP_GRACE_MS: Final = 3_600_000

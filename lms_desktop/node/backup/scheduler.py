@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from lms_desktop.backup.relay import TOKEN_VARIABLE
 from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node.backup import plan as plans
 from lms_desktop.node.backup.job import BackupJob, BackupJobError
-from lms_desktop.node.backup.last_backup import LastBackupTracker
+from lms_desktop.node.backup.last_backup import DAMAGED_FILE, LastBackupTracker
 from lms_desktop.node.backup.plan import BackupPlan
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.alarms import AlarmRegistry
@@ -80,7 +81,8 @@ class BackupScheduler:
             await self._task
 
     def tick(self) -> None:
-        """Start a due backup and update the overdue alarm. Call this once a second."""
+        """Start a due backup and update the alarms. Call this once a second."""
+        self._alarms.set_if(os.path.lexists(self._data_dir / DAMAGED_FILE), Alarm.BACKUP_DAMAGED)
         if self._is_excluded():
             self._alarms.clear(Alarm.BACKUP_OVERDUE)
             return

@@ -1,10 +1,11 @@
 """Reads a backup snapshot from a data folder, read-only, while the node keeps running.
 
 One transaction determines what to back up. Entries and blobs are then read in small batches, because a long
-transaction would block WAL checkpoints. This is safe because committed entries are immutable and blobs are
-content-addressed.
+transaction would block WAL checkpoints. This is safe because blobs are content-addressed, and committed
+entries change only by erasure, which is detected.
 """
 
+import contextlib
 import json
 import sqlite3
 from collections.abc import Iterator
@@ -12,11 +13,13 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from lms_desktop import __version__
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
-from lms_desktop.errors import as_text, translatable
+from lms_desktop.errors import translatable
 from lms_desktop.node.backup.values import ValueSnapshot
 from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.machine import identity
@@ -30,7 +33,9 @@ from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.school.year_archives import is_freed
 from lms_desktop.school.year_files import iter_needed_files
 from lms_desktop.system import filesystem
+from lms_desktop.trust.envelope import COMMAND_ENTRY_TYPE, ZERO_HASH, ErasedPayload
 from lms_desktop.trust.genesis import Genesis
+from lms_desktop.trust.hashes import hash_erased_payload
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.wire import encode
@@ -132,6 +137,7 @@ class LedgerSource:
             timestamp=timestamp,
             counts=BackupCounts(people, courses, assignments, submissions, len(files), size, 0),
             program=__version__,
+            is_damaged=False,
         )
 
     def _without_freed(self, files: list[bytes]) -> list[bytes]:
@@ -166,43 +172,77 @@ class LedgerSource:
 
     def entries_bytes(self) -> int:
         """Estimate the size of the log up to the backup's index."""
-        (rows,) = self._db.execute(
-            "SELECT sum(length(payload) + 24) FROM raft_log WHERE idx <= ?", (self.header.index,)
-        ).fetchone()
-        return int(rows or 0) + self._segments.size_bytes()
+        size = self._segments.size_bytes()
+        with contextlib.suppress(sqlite3.DatabaseError):  # `entries` reports the damage.
+            sql = "SELECT total(length(payload) + 24) FROM raft_log WHERE idx <= ?"
+            size += int(self._db.execute(sql, (self.header.index,)).fetchone()[0])
+        return size
 
     def entries(self) -> Iterator[bytes]:
-        """Yield the contents of the log parts. All but the last are identical in every backup."""
+        """Yield the contents of the log parts, and then set `header.is_damaged` unless the log is intact.
+
+        All parts but the last are identical in every backup.
+
+        Raises:
+            BackupError: An entry was erased by a purge that this backup would not include.
+        """
+        head = ZERO_HASH
+        erased: dict[int, bytes] = {}
+        for batch in self._batches():
+            head = layout.extend_chain(head, batch)
+            for index, entry in enumerate(batch.entries, batch.first):
+                if entry.type == COMMAND_ENTRY_TYPE and (form := ErasedPayload.parse(entry.payload)):
+                    erased[index] = hash_erased_payload(encode(form))
+            yield encode(batch)
+        if head != self.header.head or not self._matches_purges(erased):
+            self.header = msgspec.structs.replace(self.header, is_damaged=True)
+
+    def _matches_purges(self, erased: dict[int, bytes]) -> bool:
+        sql = "SELECT position, form_hash FROM school_erased WHERE purge <= ?"
+        recorded = dict(self._db.execute(sql, (self.header.index,)))
+        if not erased.keys() <= recorded.keys():
+            raise BackupError(
+                translatable("The backup was not saved, because data was being erased at the same time"),
+                hint=translatable("Try again."),
+            )
+        return erased.items() <= recorded.items()
+
+    def _batches(self) -> Iterator[BackedUpEntries]:
+        """Group the readable entries into runs of consecutive ones."""
         first = 1
         batch = list[BackedUpEntry]()
         size = 0
-        for entry in self._rows():
-            batch.append(entry)
-            size += len(entry.payload)
-            if size >= TARGET_PART_BYTES or len(batch) == MAX_ENTRIES_PER_PART:
-                yield encode(BackedUpEntries(first, tuple(batch)))
-                first = first + len(batch)
+        for index, entry in self._rows():
+            if size >= TARGET_PART_BYTES or len(batch) == MAX_ENTRIES_PER_PART or index != first + len(batch):
+                if batch:
+                    yield BackedUpEntries(first, tuple(batch))
+                first = index
                 batch = []
                 size = 0
+            batch.append(entry)
+            size += len(entry.payload)
         if batch:
-            yield encode(BackedUpEntries(first, tuple(batch)))
+            yield BackedUpEntries(first, tuple(batch))
 
-    def _rows(self) -> Iterator[BackedUpEntry]:
-        done = 0
-        last = self.header.index
-        while done < last:
-            try:
-                entries = self._log.entries(done + 1, min(last, done + READ_ROWS) + 1, TARGET_PART_BYTES)
-            except SegmentCorruptError as error:
-                raise BackupError(as_text(error)) from error
-            if not entries:
-                raise BackupError(
-                    translatable("Log entry {index} is missing on this computer", index=done + 1)
-                )
-            done += len(entries)
-            yield from (
-                BackedUpEntry(entry.term, entry.type, entry.timestamp, entry.payload) for entry in entries
-            )
+    def _rows(self) -> Iterator[tuple[int, BackedUpEntry]]:
+        """Yield each readable entry with its index. A failed read is repeated entry by entry."""
+        index = 1
+        while index <= self.header.index:
+            stop = min(index + READ_ROWS, self.header.index + 1)
+            entries = self._read(index, stop) or self._read(index, index + 1)
+            yield from enumerate(entries, index)
+            index += max(1, len(entries))
+
+    def _read(self, start: int, stop: int) -> list[BackedUpEntry]:
+        """Return consecutive entries from `start`, or none if one of them is missing or malformed."""
+        with contextlib.suppress(
+            SegmentCorruptError, sqlite3.DatabaseError, TypeError, msgspec.ValidationError
+        ):
+            entries = self._log.entries(start, stop, TARGET_PART_BYTES)
+            if all(entry.index == index for index, entry in enumerate(entries, start)):
+                rows = [(entry.term, entry.type, entry.timestamp, entry.payload) for entry in entries]
+                return msgspec.convert(rows, list[BackedUpEntry])
+        return []
 
     def values(self) -> Iterator[bytes]:
         """Yield the contents of the parts that hold autosaves."""

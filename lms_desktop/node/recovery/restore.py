@@ -19,7 +19,7 @@ from msgspec import Raw
 
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import MAX_CONTENT_BYTES, decode_entries
-from lms_desktop.errors import as_text, translatable
+from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.latest_values.store import ValueQuota, ValueStore
@@ -40,6 +40,7 @@ from lms_desktop.school.machines.lifecycle import parse_recovery_entry
 from lms_desktop.school.people.people import list_keys_by_username, list_signing_keys_of
 from lms_desktop.school.people.recovery_kit import registered_kit
 from lms_desktop.school.rules import next_principal_id
+from lms_desktop.school.year_files import describe_stored_files, list_course_years
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, entry_head
 from lms_desktop.trust.latest_value import LatestValue
@@ -48,6 +49,7 @@ from lms_desktop.wire import decode, encode
 
 MARKER_FILE = "restoring"
 APPLY_BATCH_SIZE = 128
+MAX_NAMED_FILES = 500
 READ_BYTES = 1 << 20
 _log = logging.getLogger(__name__)
 
@@ -99,6 +101,7 @@ class RestoreService:
         server.register(local.RestoreManifest, self._manifest)
         server.register(local.RestoreChunk, self._chunk)
         server.register(local.RestoreValues, self._restore_values)
+        server.register(local.ListUnrestoredFiles, lambda _: self._list_unrestored_files())
         server.register(local.FinishRestore, lambda request: self._finish(request.envelope))
         server.register(local.CancelRestore, lambda _: self._cancel())
 
@@ -228,6 +231,22 @@ class RestoreService:
                     translatable("Students' saved work could not be written to this computer"),
                     hint=translatable("Free some disk space and try again."),
                 )
+
+    async def _list_unrestored_files(self) -> tuple[Text, ...]:
+        lines: list[Text] = []
+        async with self._lock:
+            store = self._require_store()
+            for course in list_course_years(self._storage.db):
+                files = describe_stored_files(self._storage.db, course.course)
+                complete = await asyncio.to_thread(store.complete_blobs, [manifest for manifest, *_ in files])
+                for manifest, title, student in files:
+                    if manifest not in complete:
+                        lines.append(" / ".join(filter(None, (course.title, title, student))))
+        if len(lines) > MAX_NAMED_FILES:
+            lines[MAX_NAMED_FILES:] = [
+                translatable("Other files: {count}", count=len(lines) - MAX_NAMED_FILES)
+            ]
+        return tuple(lines)
 
     async def _close_values(self) -> None:
         if self._values is not None:

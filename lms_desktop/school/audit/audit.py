@@ -95,6 +95,7 @@ class Checkpoint(Command):
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_erased (
     position INTEGER PRIMARY KEY,
+    form_hash BLOB NOT NULL, -- of the entry's erased form, which the hash chain does not cover
     purge INTEGER NOT NULL,
     author INTEGER NOT NULL,
     timestamp INTEGER NOT NULL
@@ -165,8 +166,11 @@ def _erase_entries(db: Database, erased_forms: _ErasedForms, ctx: CommandContext
             db, "UPDATE school_audit SET subject = ? WHERE subject_index", positions, ERASED_TEXT
         )
     db.executemany(
-        "INSERT INTO school_erased VALUES (?, ?, ?, ?)",
-        [(index, ctx.index, ctx.author, ctx.timestamp) for index in newly_erased],
+        "INSERT INTO school_erased VALUES (?, ?, ?, ?, ?)",
+        [
+            (index, form_hash, ctx.index, ctx.author, ctx.timestamp)
+            for index, (_kind, form_hash) in newly_erased.items()
+        ],
     )
     return newly_erased
 

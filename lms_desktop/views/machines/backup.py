@@ -113,7 +113,7 @@ class BackupPage(Page):
                 Column(
                     _("Created"),
                     lambda item: (
-                        format_datetime(item.created_ms, zone, now_ms()) if not item.problem else item.name
+                        format_datetime(item.created_ms, zone, now_ms()) if item.created_ms else item.name
                     ),
                     strong=True,
                     key=lambda item: item.name,
@@ -121,7 +121,7 @@ class BackupPage(Page):
                 Column(
                     "",
                     lambda item: (
-                        _("Damaged")
+                        (_("Damaged") if item.created_ms else _("Unreadable"))
                         if item.problem
                         else _("Incomplete")
                         if item.contents.missing
@@ -272,7 +272,11 @@ class BackupPage(Page):
         self._verify_result.setVisible(bool(state.check_result))
         self._start_button.setEnabled(bool(state.folder) and state.running is None)
         self._on_selected(self.table.selected_row())
-        if previous is None or (previous.folder, previous.completed) != (state.folder, state.completed):
+        if previous is None or (previous.folder, previous.completed, previous.failed_ms) != (
+            state.folder,
+            state.completed,
+            state.failed_ms,
+        ):
             self.tasks.start(self._load_backups(), key="list")
 
     def _show_last(self, state: BackupState) -> None:

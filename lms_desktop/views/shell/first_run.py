@@ -18,6 +18,8 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.restore import RestoreFormData
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import WelcomeView
+from lms_desktop.views.widgets.common import label
+from lms_desktop.views.widgets.dialogs import Dialog, text_edit
 from lms_desktop.views.widgets.notifications import Notifier
 
 if TYPE_CHECKING:
@@ -135,5 +137,16 @@ class FirstRunWizard:
             self._window.show_stage(await setup.get_setup_status(self._window.link))
             if not request.username:
                 self._window.appoint_administrator(request.recovery_key)
+            if restored.missing_files:
+                self._show_missing_files(restored.missing_files)
 
         form.stop_requested.connect(self._window.run_for_view(work, self._view).cancel)
+
+    def _show_missing_files(self, lines: tuple[str, ...]) -> None:
+        title = _("Files that were not restored")
+        dialog = Dialog(self._view.window(), "missing_files", title, _("Close"), self._window.messages)
+        names = text_edit("missing_files.names", title, "\n".join(lines), 160)
+        names.setReadOnly(True)
+        dialog.add(label(_(restore.MISSING_FILES_WARNING), wrap=True), names)
+        dialog.cancel_button.hide()
+        dialog.open()

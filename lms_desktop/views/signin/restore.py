@@ -10,7 +10,7 @@ from PySide6.QtGui import QShowEvent
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
-from lms_desktop.client.machines.restore import UNDO_WARNING, AvailableBackup
+from lms_desktop.client.machines.restore import DAMAGED_BACKUPS_WARNING, UNDO_WARNING, AvailableBackup
 from lms_desktop.i18n import _
 from lms_desktop.views.machines.backup import format_backup_contents
 from lms_desktop.views.widgets import dialogs
@@ -57,6 +57,7 @@ class RestoreView(QWidget):
         self.backup = DropDown("restore.backup", _("Backup"))
         self.backup.currentIndexChanged.connect(lambda _number: self._update_selection())
         self._backup_summary = label("", "muted", wrap=True)
+        self._damage_warning = Banner("", "danger")
         self.key = RecoveryKeyEdit("restore.key")
         self.username = named(QLineEdit(), "restore.username", _("Administrator username"))
         self.passphrase = passphrase_field
@@ -76,6 +77,7 @@ class RestoreView(QWidget):
             vbox(
                 dialogs.form_field(_("&Backup"), self.backup),
                 self._backup_summary,
+                self._damage_warning,
                 Banner(_(UNDO_WARNING), "warning"),
                 gap=4,
             )
@@ -140,6 +142,9 @@ class RestoreView(QWidget):
                     school=backup.school, when=format_datetime(backup.created_ms, DISPLAY_ZONE, now_ms())
                 )
             )
+        latest_good = next((position for position, backup in enumerate(backups) if not backup.error), 0)
+        self.backup.setCurrentIndex(latest_good)
+        self._damage_warning.set_message(_(DAMAGED_BACKUPS_WARNING) if latest_good else "", "danger")
         self._backup_picker.setVisible(bool(backups))
         self._update_selection()
         if backups:

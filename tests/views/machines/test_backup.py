@@ -1,14 +1,20 @@
 """Backing up from the administrator's page and restoring on a new computer."""
 
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
-from lms_desktop.backup.folder import list_backups
+from lms_desktop.backup.folder import latest_backup, list_backups, read_index
+from lms_desktop.backup.format import PartKind, encode_index
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.trust.primitives import SigningKey
+from tests.e2e.lab import create_classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.backups import back_up, last_part
 from tests.support.drives import show_as_removable
 from tests.support.drives import stick as stick
 from tests.views.accessibility import find_label_problems
@@ -112,3 +118,33 @@ def test_stick_backup_outlasts_the_lock_and_a_new_computer_finds_it(
     assert new.find("restore.start").isEnabled()
     for actor in (ines, new):
         actor.close()
+
+
+def test_restore_selects_the_good_backup_and_names_a_damaged_file(
+    run: Runner, tmp_path: Path, stick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(DemoSchool(tmp_path / "lab", ("A",))) as school:
+        classroom = run(create_classroom(school), timeout_s=120)
+        work = tmp_path / "work.txt"
+        work.write_text("My essay")
+        run(submit_file(classroom.students[0], classroom.assignment, work))
+        run(back_up(classroom.admin, stick), timeout_s=120)
+        last_part(stick, PartKind.CHUNK).unlink()
+        good = latest_backup(stick)
+        key = SigningKey.generate()
+        header = replace(read_index(good).header, index=999, is_damaged=True, machine_public=key.public)
+        good.with_name("backup-later.list").write_bytes(encode_index(header, (), key))
+        school.nodes = (*school.nodes, *create_demo_nodes(tmp_path / "new", ("N",)))
+        run(school.nodes[1].restart(), timeout_s=60)
+        show_as_removable(monkeypatch, stick)
+
+        with closing(Actor(school, run, "N")) as new:
+            new.press("welcome.restore", settle=False)
+            new.wait_for_text("The latest backup is damaged")
+            new.type("restore.key", read_recovery_key(school.folder / "recovery-kit.pdf"))
+            new.press("restore.kit_only", settle=False)
+            new.press("restore.start", settle=False)
+            assert "Mia Larsen" in new.find("missing_files.names").toPlainText()
+            new.press("missing_files.ok", settle=False)
+            new.wait_until(lambda: "Files that were not restored" not in new.visible_text())
+            assert new.find("appoint.name")
