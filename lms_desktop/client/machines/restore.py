@@ -233,7 +233,8 @@ class _RestoreJob:
     async def _list_missing_files(self) -> tuple[str, ...]:
         if not self._damaged and not self._backup.header.counts.missing:
             return ()
-        lines = list(map(str, await self._link.call(ListUnrestoredFiles(), timeout_s=SCAN_TIMEOUT_S)))
+        files = await self._link.call(ListUnrestoredFiles(), timeout_s=SCAN_TIMEOUT_S)
+        lines = [str(file) for file in files]
         # The ledger does not list autosaves or their files, so they cannot be named.
         if len(self._damaged) > len(lines) or set(self._damaged) - {PartKind.CHUNK}:
             lines.append(_("Some autosaved work that was not submitted yet may be missing."))
