@@ -12,7 +12,7 @@
     python3 packaging/bootstrap.py explore [ARGS]      run `test` with a random seed, in random order
 
 This script needs only the standard library. It checks that the system is supported, installs missing system
-packages through apt, and creates `.venv` with the versions in `uv.lock`. The output of those steps
+packages through apt, and creates `.venv` with the versions in `pyproject.toml`. The output of those steps
 goes to `build/setup.log`. Later runs skip finished steps and resume interrupted ones.
 
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
@@ -42,10 +42,8 @@ ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 INSTALL_MARKER = VENV / "installed.json"
 LOG = ROOT / "build" / "setup.log"
-LOCK = ROOT / "uv.lock"
+PYPROJECT = ROOT / "pyproject.toml"
 CONSTRAINTS = ROOT / "build" / "constraints.txt"
-PINNED_BY_TORCH = re.compile("cuda-toolkit|triton|nvidia-(?!nvjitlink)")
-"""Each CUDA build of torch requires its own exact versions of these packages."""
 MIN_PYTHON = (3, 11)
 MAX_PYTHON = (3, 14)
 OLDEST_SYSTEMS: "dict[tuple[str, str], tuple[int, ...]]" = {
@@ -290,17 +288,16 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
 
 
 def pinned_versions() -> dict[str, str]:
-    """Return the versions in `uv.lock`, by canonical name."""
+    """Return the versions in `pyproject.toml`, by canonical name."""
     import tomllib  # an unsupported Python lacks it, and must still reach `check_python`
 
-    packages = tomllib.loads(LOCK.read_text("utf-8"))["package"]
-    return {package["name"]: package["version"] for package in packages if "registry" in package["source"]}
+    pins = tomllib.loads(PYPROJECT.read_text("utf-8"))["tool"]["uv"]["constraint-dependencies"]
+    return dict(pin.split("==") for pin in pins)
 
 
 def write_constraints(path: Path) -> None:
-    """Write the pinned versions as a constraints file, because pip cannot read `uv.lock`."""
-    versions = pinned_versions()
-    lines = [f"{name}=={versions[name]}\n" for name in versions if not PINNED_BY_TORCH.match(name)]
+    """Write the pinned versions as a constraints file, because pip cannot read uv's settings."""
+    lines = [f"{name}=={version}\n" for name, version in pinned_versions().items()]
     path.parent.mkdir(exist_ok=True)
     path.write_text("".join(lines), "utf-8")
 
@@ -308,8 +305,7 @@ def write_constraints(path: Path) -> None:
 def fingerprint() -> str:
     """Return a hash of everything that determines the contents of `.venv`."""
     digest = hashlib.sha256(f"{sys.version} {ROOT}".encode())
-    for file in (LOCK, ROOT / "pyproject.toml"):
-        digest.update(file.read_bytes())
+    digest.update(PYPROJECT.read_bytes())
     return digest.hexdigest()
 
 

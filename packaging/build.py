@@ -38,7 +38,7 @@ SPEC = ROOT / "packaging" / "frozen" / "lms-desktop.spec"
 
 def sources() -> Iterator[Path]:
     """Yield every input file of the frozen build."""
-    yield from (ROOT / "pyproject.toml", ROOT / "uv.lock", ROOT / "LICENSE")
+    yield from (ROOT / "pyproject.toml", ROOT / "LICENSE")
     yield from (
         ROOT / "packaging" / name
         for name in ("contents.py", "elf.py", "licences.py", "native.py", "native.toml")

@@ -75,11 +75,11 @@ def platform_options(version: str) -> list[str]:
 
 
 def lock() -> Path:
-    """Regenerate the wheel hashes for the versions in uv.lock and return the file's path."""
+    """Regenerate the wheel hashes for the versions in pyproject.toml and return the file's path."""
     versions = pinned_versions()
     names = contents.requirements(MARKERS, (*TOOLS, *addon.PACKAGES))
     if unpinned := names - set(versions):
-        raise SetupError(f"uv.lock lacks {', '.join(sorted(unpinned))}")
+        raise SetupError(f"pyproject.toml lacks {', '.join(sorted(unpinned))}")
     wanted = [f"{name}=={versions[name]}" for name in sorted(names)]
     hashes: dict[str, set[str]] = {line: set() for line in wanted}
     with tempfile.TemporaryDirectory() as folder:

@@ -38,5 +38,5 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
           cache: pip
-          cache-dependency-path: uv.lock
+          cache-dependency-path: pyproject.toml
       - run: python packaging/bootstrap.py ${{ matrix.command }}

@@ -25,6 +25,8 @@ SCRIPT = ROOT / "packaging" / "bootstrap.py"
 METADATA = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 
 PROJECT = """
+[tool.uv]
+constraint-dependencies = []
 [build-system]
 requires = []
 build-backend = "backend"
@@ -78,7 +80,6 @@ def project(tmp_path: Path) -> Path:
     folder = tmp_path / "project"
     for name, text in {
         "packaging/bootstrap.py": SCRIPT.read_text("utf-8"),
-        "uv.lock": "package = []\n",
         "pyproject.toml": PROJECT.format(dependencies=""),
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
@@ -193,12 +194,6 @@ def test_unsupported_system_is_rejected_before_any_step_runs(
 def test_uv_run_installs_the_test_tools() -> None:
     groups = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]
     assert groups["dev"] == ["lms-desktop[dev]"]
-
-
-def test_the_lock_has_one_version_of_each_package_from_pypi() -> None:
-    text = (ROOT / "uv.lock").read_text("utf-8")
-    names = [package["name"] for package in tomllib.loads(text)["package"]]
-    assert len(names) == len(set(names))
 
 
 def test_pips_constraints_pin_every_requirement(bootstrap: ModuleType, tmp_path: Path) -> None:
