@@ -165,6 +165,8 @@ class ReadValues(Request[ValuePage]):
 class RepairValues(Request[Count]):
     """Copy missing values from the other replicas for up to a minute, before a backup.
 
+    The node then commits its tables, so that the backup includes every change that it has acknowledged.
+
     Responds with how many are still missing: at least 1 if the storage nodes could not be asked. Only a
     storage node copies values that have blobs.
     """

@@ -45,7 +45,6 @@ class Outcome(IntEnum):
     ATTEMPT_IN_PROGRESS = 453
     NO_ATTEMPTS_LEFT = 454
     NO_OPEN_ATTEMPT = 455
-    QUIZ_PUBLISHED = 456
 
     # People and machines.
     UNKNOWN_PERSON = 40
@@ -412,7 +411,6 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.ATTEMPT_IN_PROGRESS: N_("You have already started this quiz. Open it to continue."),
     Outcome.NO_ATTEMPTS_LEFT: N_("You have no attempts left."),
     Outcome.NO_OPEN_ATTEMPT: N_("No attempt is in progress. It may have been submitted or ended."),
-    Outcome.QUIZ_PUBLISHED: N_("A quiz cannot be unpublished. Archive it instead."),
     Outcome.UNKNOWN_GROUP: N_("Group not found in this course."),
     Outcome.TOO_MANY_GROUPS: N_("This course has reached its limit of {limit} groups. Remove one first."),
     Outcome.UNKNOWN_DRAFT: N_(

@@ -223,6 +223,7 @@ class LatestValueService:
 
     async def _repair_now(self) -> int:
         await self._repair.catch_up(REPAIR_WAIT_S)
+        await self._host.commit_for_reader()
         return max(self._repair.missing, int(not self._repair.is_compared))
 
     async def _copy(self, value: LatestValue, times: ValueTimes, source: int) -> bool:

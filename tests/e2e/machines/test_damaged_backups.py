@@ -15,7 +15,6 @@ from lms_desktop.backup.format import PartKind
 from lms_desktop.cli import admin
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.backup import last_backup
-from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.protocol.alarms import Alarm
 from tests.e2e.lab import Classroom, has_blob, new_assignment, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
@@ -44,10 +43,6 @@ def submitted(classroom: Classroom, stick: Path, tmp_path: Path) -> list[bytes]:
     """Mia and then Yusuf submit a file, with a backup after each. Returns the manifest hashes."""
     (only,) = classroom.school.nodes
 
-    def is_on_disk() -> bool:
-        with closing(LedgerSource(only.data, 0)) as source:
-            return source.header.counts.submissions == len(manifests)
-
     manifests: list[bytes] = []
     for student in classroom.students:
         work = tmp_path / "work.bin"
@@ -55,7 +50,6 @@ def submitted(classroom: Classroom, stick: Path, tmp_path: Path) -> list[bytes]:
         item = asyncio.run(submit_file(student, classroom.assignment, work))
         assert item.manifest is not None
         manifests.append(item.manifest)
-        asyncio.run(eventually(is_on_disk))
         assert run_admin(only, "backup", stick) == 0
     return manifests
 
