@@ -125,14 +125,14 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     columns = ["Participation / Out of 10", "Oral / Out of 10"]
     omar.wait_until(lambda: list(shown(omar)) == ["Total / Spring", *columns] and mia(omar).terms)
     select(omar, columns[1])
-    QGuiApplication.clipboard().setText("5")
+    QGuiApplication.clipboard().setText("6")
     omar.press_keys("Ctrl+V")
     omar.press("paste_grades.ok")
     omar.wait_until_closed("paste_grades")
-    omar.wait_until(lambda: select(omar, columns[1]) == "5")
+    omar.wait_until(lambda: select(omar, columns[1]) == "6")
     omar.press("gradebook.release")
     omar.press("release_column.ok")
-    omar.wait_until(lambda: mia(omar).percent == 7500)  # 0.4 × 90 + 0.6 × 65
+    omar.wait_until(lambda: mia(omar).percent == 7440)  # 0.4 × 90 + 0.6 × 64
     select(omar, "Total / Spring")
     omar.press_keys("Return")
     omar.wait_for_text("Grades for Mia Larsen")
@@ -146,9 +146,9 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
 
     student = open_app("B").sign_in("mia")
     student.window.shell.navigate(Route("grades"))
-    student.wait_for_text("Autumn: 90% (A) · Spring: 65% (D)")
+    student.wait_for_text("Autumn: 90% (A) · Spring: 64% (D)")
     student.window.shell.navigate(Route("course_grades", course))
-    student.wait_for_text("(90% × 40 + 65% × 60) / 100 = 75% (C)")
+    student.wait_for_text("(90% × 40 + 64% × 60) / 100 = 74.4% (C)")
     choose(student, "course_grades.term", "Spring")
     student.wait_for_text("Total: Spring (This year)")
     assert [row.item.title for row in student.page.table.rows.rows] == ["Participation", "Oral"]
