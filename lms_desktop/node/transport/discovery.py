@@ -26,6 +26,8 @@ from lms_desktop.trust.hashes import hash_advertised_key, hash_advertised_school
 SERVICE_TYPE: Final = "_lms-desktop._tcp.local."
 RESOLVE_TIMEOUT_MS: Final = 3_000
 MAX_CONCURRENT_RESOLVES: Final = 512
+MAX_ID_DIGITS: Final = 19
+"""Fits any 63-bit ID. Machines that join after a restore or a disaster recovery have large ones."""
 _log = logging.getLogger(__name__)
 
 
@@ -126,7 +128,7 @@ class Discovery:
         self, zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
     ) -> None:
         cluster_hash, _, number = name.partition(".")[0].partition("-")
-        is_peer = cluster_hash == self._cluster_hash and number.isdecimal() and len(number) < 10
+        is_peer = cluster_hash == self._cluster_hash and number.isdecimal() and len(number) <= MAX_ID_DIGITS
         if (
             not is_peer
             or name.startswith(f"{self._instance_name}.")

@@ -11,7 +11,9 @@ from zeroconf.asyncio import AsyncServiceInfo, AsyncZeroconf
 
 from lms_desktop.node.transport import discovery as discovery_module
 from lms_desktop.node.transport.discovery import SERVICE_TYPE, DiscoveredPeer, Discovery, key_fingerprint
+from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 KEY = CurveKeys.generate().public
@@ -26,11 +28,20 @@ async def machine(
     on_found: Callable[[DiscoveredPeer], None] = lambda discovered: None,
 ) -> AsyncIterator[Discovery]:
     discovery = Discovery(school, on_found)
-    await discovery.advertisement(number, KEY, host, 4000 + number, 5000 + number)
+    await discovery.advertisement(number, KEY, host, 4000 + number % 1000, 5000 + number % 1000)
     try:
         yield discovery
     finally:
         await discovery.close()
+
+
+@async_test
+async def test_machines_with_the_large_ids_of_a_restored_school_are_discovered() -> None:
+    school = random_bytes(32)
+    discovered: list[DiscoveredPeer] = []
+    async with machine(school, MAX_NUMBER), machine(school, 4, on_found=discovered.append) as browser:
+        browser.start_browsing()
+        await eventually(lambda: {peer.machine for peer in discovered} == {MAX_NUMBER})
 
 
 def test_only_machines_of_same_cluster_are_discovered() -> None:
