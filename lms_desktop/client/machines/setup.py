@@ -167,7 +167,7 @@ async def create_school(  # noqa: PLR0913
         PersonRename(FIRST_ADMINISTRATOR, name, username, sort_name=sort_name(name)),
         WrappedKeysSet(wrapped),
         *([SchoolEdit(school, zone, locale=locale)] if locale else []),
-        *([registration]),
+        registration,
     )
     envelopes = tuple(
         sign_command(cluster_id, keys, CommandRef(FIRST_ADMINISTRATOR, client_session, seq), command).raw
