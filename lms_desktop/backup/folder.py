@@ -93,8 +93,9 @@ def part_path(school_dir: Path, hash_of_part: bytes) -> Path:
 def list_backups(folder: Path) -> list[BackupListing]:
     """List the backups in a backup folder or one school's subfolder, most up to date first.
 
-    They are ordered by epoch, log index and then creation time, with unreadable ones last. Creation time
-    alone would mislead: clocks can be wrong, and a disconnected machine keeps backing up stale data.
+    They are ordered by epoch, log index and then creation time. Creation time alone would mislead: clocks
+    can be wrong, and a disconnected machine keeps backing up stale data. An unreadable backup comes first if
+    it was created after all readable ones, so that callers can warn of the missing work, and otherwise last.
 
     Raises:
         BackupFolderUnavailableError: The folder cannot be read.
@@ -112,7 +113,9 @@ def list_backups(folder: Path) -> list[BackupListing]:
             failure = unavailable_error(school_dir, error)
     if failure is not None and not paths:
         raise failure
-    return sorted(map(_inspect, paths), key=_sort_key, reverse=True)
+    listings = sorted(map(_inspect, paths), key=_sort_key, reverse=True)
+    last_readable = max((listing.path.name for listing in listings if listing.header is not None), default="")
+    return sorted(listings, key=lambda listing: listing.path.name <= last_readable)
 
 
 def _sort_key(listing: BackupListing) -> tuple[int, int, str]:

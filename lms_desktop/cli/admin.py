@@ -47,6 +47,7 @@ from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreac
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
 from lms_desktop.client.machines.restore import (
     DAMAGED_BACKUPS_WARNING,
+    DAMAGED_STATE_WARNING,
     MISSING_FILES_WARNING,
     UNDO_WARNING,
     RestoreResult,
@@ -415,6 +416,8 @@ def _restore(options: argparse.Namespace, progress: ProgressCallback) -> str:
         "create a new provisioning file so that the other computers can rejoin."
     ).format(school=restored.school, epoch=restored.epoch)
     print(f"\n{message}")
+    if restored.was_state_damaged:
+        print(_(DAMAGED_STATE_WARNING))
     if restored.missing_files:
         print(_(MISSING_FILES_WARNING), *restored.missing_files, sep="\n  ")
     if not username:

@@ -63,6 +63,11 @@ DAMAGED_BACKUPS_WARNING: Final = N_(
     "The latest backup is damaged, so an earlier one will be restored, without the later work. Keep this "
     "drive and the old computer as they are, because they have that work. Use another drive for new backups."
 )
+DAMAGED_STATE_WARNING: Final = N_(
+    "The computer that made this backup had damaged data. The school was rebuilt from its history, which is "
+    "intact, but may differ from what that computer showed. Check recent accounts, submissions and grades, "
+    "and keep the old computer."
+)
 MISSING_FILES_WARNING: Final = N_(
     "The school was restored without these files, which are damaged or missing in the backup. Keep the old "
     "computers and your other backups, and ask the authors for their copies."
@@ -89,12 +94,15 @@ class RestoreResult:
     Attributes:
         epoch: The new epoch. Creating the school started the first.
         missing_files: Localised lines that name what could not be restored.
+        was_state_damaged: The log is intact, but the machine that made the backup had derived another state
+            from it. Show `DAMAGED_STATE_WARNING`.
     """
 
     school: str
     epoch: int
     contents: BackupContents
     missing_files: tuple[str, ...]
+    was_state_damaged: bool
 
 
 async def find_backups(folder: Path) -> tuple[AvailableBackup, ...]:
@@ -190,18 +198,27 @@ class _RestoreJob:
                 await self._restore_entries(part)
             state = await self._link.call(GetRestoredState(username, header.machine))
         except NodeRequestError as error:
-            node = self._link.node
-            if error.code == "restore_failed" and node is not None and node.version != header.program:
+            if error.code == "restore_failed" and self._is_other_version():
                 raise _other_version_error(header) from error
             raise
-        _verify_state(state, header)
+        _verify_state(state, header, is_other_version=self._is_other_version())
         envelope = await self._sign_new_epoch(state, username, passphrase)
         await self._restore_blobs()
         await self._restore_values()
         missing_files = await self._list_missing_files()
         await self._link.call(FinishRestore(envelope.raw), timeout_s=STEP_TIMEOUT_S)
         await self._link.hello()
-        return RestoreResult(header.school, state.epoch + 1, summarize_contents(header), missing_files)
+        return RestoreResult(
+            header.school,
+            state.epoch + 1,
+            summarize_contents(header),
+            missing_files,
+            was_state_damaged=state.digest != header.digest,
+        )
+
+    def _is_other_version(self) -> bool:
+        node = self._link.node
+        return node is not None and node.version != self._backup.header.program
 
     def _parts(self, kind: PartKind) -> list[BackupPart]:
         return [part for part in self._backup.parts if part.kind is kind]
@@ -310,12 +327,16 @@ class _RestoreJob:
         return sign_with_kit(state.cluster_id, self._recovery, state.kit, command)
 
 
-def _verify_state(state: RestoredState, header: BackupHeader) -> None:
-    """Raise `InvalidFileError` unless the replayed log matches the backup's signed header."""
+def _verify_state(state: RestoredState, header: BackupHeader, *, is_other_version: bool) -> None:
+    """Raise `InvalidFileError` unless the replayed log matches the backup's signed header.
+
+    If the same release derives another state digest from an intact log, the writer's tables were damaged.
+    That is accepted, because a lone machine cannot notice it, and all its later backups have the same fault.
+    """
     message = ""
     if (state.cluster_id, state.index, state.head) != (header.cluster_id, header.index, header.head):
         message = _("The backup's contents do not match its index.")
-    elif state.digest != header.digest:  # The log is intact, so the rules differ.
+    elif state.digest != header.digest and is_other_version:  # The rules may differ.
         raise _other_version_error(header)
     elif state.machine_key != header.machine_public:
         message = _("The backup was not made by one of the school's computers.")

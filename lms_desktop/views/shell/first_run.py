@@ -13,6 +13,7 @@ from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.machines import restore, setup
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.restore import RestoreFormData
@@ -137,6 +138,8 @@ class FirstRunWizard:
             self._window.show_stage(await setup.get_setup_status(self._window.link))
             if not request.username:
                 self._window.appoint_administrator(request.recovery_key)
+            if restored.was_state_damaged:  # Unlike a warning, an error stays until it is dismissed.
+                self._window.messages.error(UserFacingError(_(restore.DAMAGED_STATE_WARNING)))
             if restored.missing_files:
                 self._show_missing_files(restored.missing_files)
 

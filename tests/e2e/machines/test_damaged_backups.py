@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import re
+import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -15,6 +16,7 @@ from lms_desktop.backup.format import PartKind
 from lms_desktop.cli import admin
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.backup import last_backup
+from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.protocol.alarms import Alarm
 from tests.e2e.lab import Classroom, has_blob, new_assignment, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
@@ -90,6 +92,41 @@ def test_damaged_log_does_not_replace_the_last_good_backup(
     assert run_admin(new, "restore", stick, "--kit-only") == 0
     assert "The latest backup is damaged" in capsys.readouterr().out
     assert all(has_blob(new, manifest) for manifest in submitted)
+
+
+def test_intact_log_is_restored_although_the_state_was_damaged(
+    classroom: Classroom,
+    stick: Path,
+    submitted: list[bytes],
+    new: DemoNode,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    (only,) = classroom.school.nodes
+    asyncio.run(new_assignment(classroom))
+    only.stop()
+    with closing(sqlite3.connect(only.data / LEDGER_FILE)) as db, db:
+        db.create_function("flip", 1, flip_bit)
+        db.execute("UPDATE ledger_state SET digest = flip(digest)")
+    assert run_admin(only, "backup", stick, "--keep", 1) == 0
+    assert run_admin(new, "restore", stick, "--kit-only") == 0
+    assert "may differ" in capsys.readouterr().out
+    assert all(has_blob(new, manifest) for manifest in submitted)
+
+
+@pytest.mark.usefixtures("submitted")
+def test_unreadable_latest_backup_is_not_passed_over_in_silence(
+    stick: Path, new: DemoNode, capsys: pytest.CaptureFixture[str]
+) -> None:
+    good = max(stick.glob("*/*.list"))
+    damaged = flip_bit(good.read_bytes())
+    good.with_name("backup-20000101T000000Z-00000000.list").write_bytes(damaged)
+    assert run_admin(new, "check", stick) == 0
+    good.with_name("backup-29990101T000000Z-00000000.list").write_bytes(damaged)
+    assert run_admin(new, "check", stick) == 1
+    assert run_admin(new, "restore", stick, "--kit-only") == 0
+    output = capsys.readouterr().out
+    assert "The latest backup is damaged" in output
+    assert "may differ" not in output
 
 
 def test_alarm_survives_a_restart_and_ends_with_a_good_backup(classroom: Classroom, stick: Path) -> None:
