@@ -269,7 +269,7 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
         error = ExitError(
             ExitStatus.INCOMPLETE,
             _("The backup was written, but some files are missing from it."),
-            hint=_("Run backups on a storage computer, which has all submitted files."),
+            hint=_("Back up on a storage computer that has the files, or ask their authors for copies."),
         )
     lines = [*text.splitlines(), size]
     if is_on_own_disk(options.folder, options.data):

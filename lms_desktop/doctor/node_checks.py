@@ -507,7 +507,7 @@ async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[F
         missing_text = ngettext(
             "{n} file is missing from it.", "{n} files are missing from it.", missing
         ).format(n=missing)
-        fix = _("Run backups on a storage computer, which has all submitted files.")
+        fix = _("Back up on a storage computer that has the files, or ask their authors for copies.")
         return [Finding("backup", Health.NOTE, f"{text} {missing_text}", fix)]
     return [Finding("backup", Health.OK, text)]
 

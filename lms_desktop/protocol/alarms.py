@@ -140,10 +140,13 @@ class Alarm(Enum):
     SOLE_LEDGER_CORRUPT = _AlarmSpec(
         "sole_ledger_corrupt",
         N_(
-            "This computer's database is damaged ({reason}). It is still in use because there is no "
-            "other storage computer."
+            "This computer's database is damaged ({reason}), and there is no other storage computer to "
+            "repair it from."
         ),
-        N_("Back up now and check the disk."),
+        N_(
+            "Back up now, and export recent grades and submissions. Then restore the latest good backup on "
+            "another computer. See “If a backup is damaged” in the administrator's guide."
+        ),
         Capability.REPLICATE | Capability.START_EPOCH,
     )
     OUTDATED = _AlarmSpec(
@@ -275,7 +278,10 @@ class Alarm(Enum):
     BLOBS_MISSING = _AlarmSpec(
         "blobs_missing",
         N_("Files that this storage computer has been unable to copy: {count}."),
-        N_("Turn on the other computers, which may have them. See the log file for details."),
+        N_(
+            "Turn on any other computers, which may have them. If none does, ask the authors for their "
+            "copies. See the log file for details."
+        ),
         self_healing=True,
     )
     BACKUP_OVERDUE = _AlarmSpec(
@@ -286,8 +292,8 @@ class Alarm(Enum):
     BACKUP_DAMAGED = _AlarmSpec(
         "backup_damaged",
         N_(
-            "The school's records on this computer are damaged. Its latest backup has the new work, but is "
-            "marked as damaged and cannot be restored. Earlier good backups are kept."
+            "The school's records on this computer are damaged. Its latest backup is marked as damaged and "
+            "cannot be restored. Earlier good backups are kept."
         ),
         N_(
             "Keep every backup drive. Back up on another storage computer or, if there is none, export "

@@ -24,7 +24,7 @@ from msgspec import Meta
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.i18n import _
-from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, Alarm
+from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, REBUILD_REMEDY, Alarm, Capability
 from lms_desktop.protocol.models import ModelAction, ModelInventory, ModelSource
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
@@ -239,6 +239,9 @@ class NodeStatus(Extensible):
         }
         return self.applied >= earlier.applied and self == msgspec.structs.replace(earlier, **position)
 
+    def _has_alarm(self, alarm: Alarm) -> bool:
+        return any(active.alarm is alarm for active in self.alarms)
+
     @property
     def is_removed(self) -> bool:
         """Whether an administrator removed this machine from the cluster."""
@@ -247,12 +250,21 @@ class NodeStatus(Extensible):
     @property
     def is_outdated(self) -> bool:
         """Whether the node has stopped applying entries because the school needs a newer version."""
-        return any(active.alarm is Alarm.OUTDATED for active in self.alarms)
+        return self._has_alarm(Alarm.OUTDATED)
+
+    @property
+    def is_halted(self) -> bool:
+        """Whether the node applies no entries until somebody updates, repairs or replaces it."""
+        return any(Capability.APPLY in active.alarm.disables for active in self._credible_alarms)
 
     @property
     def is_cut_off(self) -> bool:
         """Whether a missing `quorum` is this machine's own problem, and the school may be healthy."""
-        return self.is_removed or self.is_outdated
+        return (
+            self.is_removed
+            or self.is_outdated
+            or (self.is_halted and not self._has_alarm(Alarm.VOTERS_SPLIT))
+        )
 
     @property
     def is_offline_guest(self) -> bool:
@@ -275,6 +287,11 @@ class NodeStatus(Extensible):
                 "LMS Desktop needs an update on this computer. Until then, it shows no new work or grades "
                 "and cannot confirm submissions. Use another computer and tell IT."
             )
+        if self.is_halted:
+            return _(
+                "This computer has stopped syncing because its records may be damaged. Do not enter new work "
+                "here, and tell your administrator."
+            )
         if self.quorum_shortfall is None:
             return ""
         advice = (
@@ -288,19 +305,29 @@ class NodeStatus(Extensible):
     def needs_rebuild(self) -> bool:
         """Whether the local ledger may be corrupt and should be rebuilt.
 
-        Always false after a majority rollback, when a rebuild could destroy the last copy.
+        Always false after a majority rollback, when a rebuild could destroy the last copy, and on the only
+        storage node, which has nothing to rebuild from.
         """
+        if self._has_alarm(Alarm.SOLE_LEDGER_CORRUPT):
+            return False
         return self.majority_rollback is None and any(
             active.alarm.suggests_corruption for active in self.alarms
         )
 
     @property
     def visible_alarms(self) -> tuple[ActiveAlarm, ...]:
-        """The alarms to display, omitting those that blame the wrong machine.
+        """The alarms to display. The only storage node omits those that advise a rebuild."""
+        if self._has_alarm(Alarm.SOLE_LEDGER_CORRUPT):
+            return tuple(active for active in self._credible_alarms if active.alarm.remedy != REBUILD_REMEDY)
+        return self._credible_alarms
+
+    @property
+    def _credible_alarms(self) -> tuple[ActiveAlarm, ...]:
+        """The active alarms, omitting those that blame the wrong machine.
 
         That happens after a majority rollback, and on an outdated node, which does not learn of new voters.
         """
-        is_misled = self.is_outdated or any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in self.alarms)
+        is_misled = self.is_outdated or self._has_alarm(Alarm.MAJORITY_ROLLBACK)
         return tuple(
             active for active in self.alarms if not is_misled or active.alarm not in PEER_COMPARISON_ALARMS
         )

@@ -53,7 +53,11 @@ def format_missing_files(contents: BackupContents) -> str:
         "{n} files were not on this computer, and are not in the backup.",
         contents.missing,
     ).format(n=contents.missing)
-    return problem + " " + _("Run backups on a storage computer, which has all submitted files.")
+    return (
+        problem
+        + " "
+        + _("Back up on a storage computer that has the files, or ask their authors for copies.")
+    )
 
 
 async def get_backup_state(session: Session) -> BackupState:

@@ -34,7 +34,9 @@ MAX_BITMAP_REQUESTS = 8
 OFFER_TTL_S = 15.0
 PREFETCH_PAUSE_S = 0.5
 """Prefetching stays paused for this long after a chunk that a user waited for, because more may follow."""
-UNAVAILABLE_HINT = translatable("Turn on a computer that has the file, then try again.")
+UNAVAILABLE_HINT = translatable(
+    "Turn on a computer that has the file, then try again. If none has it, ask its author for a copy."
+)
 
 
 class BlobUnavailableError(BlobError):

@@ -199,8 +199,7 @@ class Ledger(LedgerView):
             index,
             translatable(
                 "Log entry {index} was altered on this computer's disk. This computer has stopped"
-                " syncing; the others are not affected. Check its disk, then add it to the school"
-                " again.",
+                " syncing. Check its disk.",
                 index=index,
             ),
         )

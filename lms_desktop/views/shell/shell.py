@@ -779,6 +779,8 @@ class Shell(QWidget):
             return _("Computer removed"), "warning"
         if self._node_status is not None and self._node_status.is_outdated:
             return _("Update needed"), "warning"
+        if self._node_status is not None and self._node_status.is_halted:
+            return _("Syncing stopped"), "warning"
         if not self._has_quorum:
             return self._offline_badge() or (_("Waiting for network"), "warning")
         if self._node_status is not None and self._node_status.catch_up_percent:

@@ -228,7 +228,7 @@ def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Rol
         return rollback_warning_text(
             status.majority_rollback.machine, is_local=status.majority_rollback.is_local, role=role
         )
-    if status.is_outdated:
+    if status.is_halted:
         return status.offline_message
     if status.quorum_shortfall and status.offline_files and role is not Role.STUDENT:
         return stale_warning or _("You are offline. Your changes will sync when you reconnect to the school.")

@@ -115,6 +115,6 @@ class UnsyncedWorkBanner(StatusMessage):
                 status.unsynced,
             )
         )
-        if not status.quorum and not status.is_outdated:
+        if not status.quorum and not status.is_halted:
             text += " " + _("Waiting for the school network.")
         self.set_message(text.format(n=status.unsynced), "danger" if status.guest else "warning")

@@ -129,6 +129,23 @@ def test_unreadable_latest_backup_is_not_passed_over_in_silence(
     assert "may differ" not in output
 
 
+def test_only_computer_with_a_damaged_log_advises_a_restore(classroom: Classroom) -> None:
+    (only,) = classroom.school.nodes
+    only.stop()
+    flip_log_bit(only.data, 12)
+    asyncio.run(only.restart())
+
+    async def is_reported() -> bool:
+        return "no other storage computer" in (await only.status()).alarm_text
+
+    asyncio.run(eventually(is_reported))
+    status = asyncio.run(only.status())
+    assert not status.needs_rebuild
+    assert "rebuild" not in status.alarm_text
+    assert "restore" in status.alarm_text
+    assert "stopped syncing" in status.offline_message
+
+
 def test_alarm_survives_a_restart_and_ends_with_a_good_backup(classroom: Classroom, stick: Path) -> None:
     (only,) = classroom.school.nodes
     only.stop()

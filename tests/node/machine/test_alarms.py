@@ -10,7 +10,7 @@ import lms_desktop
 from lms_desktop.i18n import set_language
 from lms_desktop.node.machine.alarms import AlarmRegistry, make_alarm
 from lms_desktop.protocol.alarms import Alarm, Capability
-from lms_desktop.protocol.local import ActiveAlarm, NodeStatus
+from lms_desktop.protocol.local import ActiveAlarm, NodeStatus, QuorumShortfall
 from lms_desktop.wire import decode, encode
 
 SOURCES = Path(lms_desktop.__file__).parent
@@ -80,3 +80,23 @@ def test_rebuild_is_not_advised_after_a_majority_rollback(lost: bool) -> None:
         alarms.set(Alarm.MAJORITY_ROLLBACK, machine="C", index=19)
     status = NodeStatus("voter", None, 1, 9, 9, b"", b"", 0, False, tuple(alarms))
     assert ("admin rebuild" in status.alarm_text) is not lost
+
+
+def stalled_status(*alarms: Alarm) -> NodeStatus:
+    active = tuple(make_alarm(alarm, index=7, reason="damage", machines="2", machine="C") for alarm in alarms)
+    return NodeStatus(
+        "voter", None, 1, 9, 9, b"", b"", 0, False, active, quorum_shortfall=QuorumShortfall(0, ())
+    )
+
+
+@pytest.mark.parametrize("alarm", Alarm)
+def test_only_a_node_that_applies_entries_promises_to_sync(alarm: Alarm) -> None:
+    promises_to_sync = "will sync later" in stalled_status(alarm).offline_message
+    assert promises_to_sync == (Capability.APPLY not in alarm.disables)
+
+
+def test_halted_node_is_cut_off_unless_the_whole_school_is_affected() -> None:
+    assert stalled_status(Alarm.HALTED).is_cut_off
+    assert stalled_status(Alarm.STATE_DIVERGED).is_cut_off
+    assert not stalled_status(Alarm.VOTERS_SPLIT).is_cut_off
+    assert not stalled_status(Alarm.STATE_DIVERGED, Alarm.MAJORITY_ROLLBACK).is_cut_off
