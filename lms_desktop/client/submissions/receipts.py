@@ -253,7 +253,7 @@ def _receipt_text(session: Session, receipt: ReceiptDetails) -> printouts.Receip
             (_("Date received"), deadlines.format_time_with_zone(version.timestamp, session.zone)),
             *([(_("Note"), held)] if version.held else []),
             (_("Status"), _("synced") if is_durable else _("received")),
-            (_("Stored on"), ", ".join(receipt.stored_on) or receipt.signed_by),
+            (_("Stored on"), ", ".join(receipt.stored_on) or _("not confirmed")),
             (_("Signed by"), receipt.signed_by),
         ),
         explanation=(

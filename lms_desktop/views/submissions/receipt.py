@@ -115,10 +115,17 @@ class ReceiptCard(Card):
         name = f"receipt-{receipt.short_code}.pdf"
         is_durable = receipt.state == ItemState.DURABLE
         is_syncing = receipt.can_become_durable and not is_durable and not archive_year
-        tone = "accent" if is_syncing else "success"
+        icon_name, tone = ("clock", "accent") if is_syncing else ("shield", "success")
         if archive_year:
             state = _("Moved to the year archive {year}. To open it, ask an administrator.").format(
                 year=archive_year
+            )
+        elif not receipt.stored_on:
+            icon_name = "info"
+            tone = "accent"
+            state = _(
+                "No current storage computer has confirmed a copy. Keep your own, and tell your instructor "
+                "if the submission does not open."
             )
         elif is_durable:
             state = ngettext(
@@ -172,7 +179,7 @@ class ReceiptCard(Card):
                     button(_("Sign out"), "receipt.sign_out", on_click=context.sign_out),
                 ),
                 hbox(
-                    IconLabel("clock" if is_syncing else "shield", tone, 18),
+                    IconLabel(icon_name, tone, 18),
                     label(state, wrap=True),
                     stretch=1,
                 ),

@@ -217,6 +217,17 @@ def test_accepted_submission_can_be_replaced_or_withdrawn_before_durable(
     assert zofia.find("submission.unsubmit").isEnabled()
 
 
+def test_receipt_does_not_count_copies_once_its_computers_have_left(
+    zofia: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A restore removes the computers that received earlier submissions."""
+    monkeypatch.setattr(receipts, "_replica_machines", lambda _receipt: {999})
+    submit_file(zofia, SAMPLE)
+    zofia.wait_for_text("RECEIPT")
+    assert "0 computers" not in zofia.visible_text()
+    assert "Keep your own" in zofia.visible_text()
+
+
 def test_sign_out_waits_for_submission_to_be_saved(
     zofia: Actor, assignment: int, upload_released: asyncio.Event, open_app: Callable[[str], Actor]
 ) -> None:
