@@ -454,6 +454,7 @@ _CLOCK_COLUMNS = frozenset(
         "left_at",
         "joined_at",
         "accepted_at",
+        "archived_at",
     )
 )
 """Columns that hold clock readings, as opposed to user-chosen times such as due dates.
@@ -471,9 +472,7 @@ def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -
     """
     span = (offset_ms, first - _LEEWAY_MS, last + _LEEWAY_MS)
     for table in ("school_tokens", "school_machines", "school_devices"):
-        db.execute(
-            f"UPDATE {'archived_at', table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span
-        )
+        db.execute(f"UPDATE {table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span)
     columns = db.execute(
         "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"
         " AND t.name GLOB 'school_*'"
