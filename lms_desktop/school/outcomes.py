@@ -142,6 +142,9 @@ class Outcome(IntEnum):
     COURSE_HAS_GRADES = 767
     YEAR_NOT_FINISHED = 820
     YEAR_HAS_ARCHIVE = 821
+    WAIT_OVER = 900
+    TERM_NOT_BEGUN = 901
+    TERM_ENDED = 902
 
     # The ledger itself.
     UNKNOWN_ENTRY = 122
@@ -466,6 +469,9 @@ _MESSAGES: dict[Outcome, str] = {
         "This school year is not finished, so its files must stay. Finish it first."
     ),
     Outcome.YEAR_HAS_ARCHIVE: N_("This school year cannot be deleted, because it has a year archive."),
+    Outcome.WAIT_OVER: N_("This waiting period has already ended or been cancelled."),
+    Outcome.TERM_NOT_BEGUN: N_("This term has not begun, so it cannot be closed yet."),
+    Outcome.TERM_ENDED: N_("This term has ended, so it cannot be reopened. Correct its grades instead."),
     Outcome.YEARS_OVERLAP: N_("Two school years would overlap. A year must end before the next one starts."),
     Outcome.WRONG_YEAR: N_("This class belongs to another school year. Choose a class of the course's year."),
     Outcome.YEAR_IN_USE: N_(

@@ -52,6 +52,7 @@ from lms_desktop.school.schema import (
     multiline,
     validate_field,
 )
+from lms_desktop.school.waits import restart_waits
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.genesis import FirstMachine, Genesis
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
@@ -355,6 +356,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
             " WHERE machine = ?",
             (info.host, info.port, info.files_port, info.incarnation, command.machine),
         )
+    restart_waits(db, ctx)
     insert(
         db,
         "school_epochs",

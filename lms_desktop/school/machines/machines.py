@@ -45,6 +45,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.waits import remove_witness
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.primitives import tagged_hash, verify_signature
 
@@ -458,9 +459,10 @@ def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandCont
         )
     if command.retire:
         retire_machine(db, command.machine)
-    return RuleResult(
-        (command.machine, storage_node, gpu_host, not command.retire), Changes.MACHINES, subject=name
-    )
+    changes = Changes.MACHINES
+    if not storage_node:
+        changes |= remove_witness(db, command.machine, ctx)
+    return RuleResult((command.machine, storage_node, gpu_host, not command.retire), changes, subject=name)
 
 
 @rule(

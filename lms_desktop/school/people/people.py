@@ -47,6 +47,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
+from lms_desktop.school.waits import cancel_waits_by
 from lms_desktop.school.years import course_finished_sql
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
 from lms_desktop.wire import MAX_ARRAY_ITEMS, decode
@@ -297,6 +298,7 @@ def close_invitations_from(
 def _close_credentials_from(db: Database, author: int, ctx: CommandContext) -> Changes:
     """Close the invitations and join tokens with which `author`, or a thief of their key, could return.
 
+    Their waiting changes are cancelled too.
     The token of a guest room stays valid, because the room's computers need it at every boot.
     """
     close_invitations_from(db, author, ctx)
@@ -305,7 +307,8 @@ def _close_credentials_from(db: Database, author: int, ctx: CommandContext) -> C
         "WHERE active AND number IN (SELECT token FROM school_tokens WHERE author = ? AND uses NOT NULL)",
         (author,),
     )
-    return Changes.PEOPLE | Changes.MACHINES if tokens.rowcount else Changes.PEOPLE
+    changes = Changes.PEOPLE | cancel_waits_by(db, author)
+    return changes | Changes.MACHINES if tokens.rowcount else changes
 
 
 def keep_wrapped_keys(db: Database, person: int) -> None:
