@@ -59,7 +59,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version
-from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
+from lms_desktop.school.schema import Timestamp
 from lms_desktop.trust import item_encryption
 from lms_desktop.trust.devices import StaffPins
 from lms_desktop.trust.item_encryption import (
@@ -561,7 +561,7 @@ class Decryptor:
         if row.student_wrapped_key is None:
             raise CannotDecryptError(_("This has not been released to you."))
         if row.student_key == NO_KEYS:
-            raise ContentErasedError if row.student_wrapped_key == ERASED_CIPHERTEXT else DeferredKeyError
+            raise ContentErasedError if row.is_erased else DeferredKeyError
         if not self.has_own_key(row.student_key):
             raise OutdatedKeyError
         return self._unwrap_item_key(row.student_wrapped_key, self.own_key(row.student_key), row, kind)
@@ -573,7 +573,7 @@ class Decryptor:
     def decrypt_public(self, row: EncryptedRow, kind: type[C]) -> C:
         """Decode an item whose key was disclosed to everyone."""
         key = row.student_wrapped_key
-        if key is None or key == ERASED_CIPHERTEXT:
+        if key is None or row.is_erased:
             raise ContentErasedError
         return self.decrypt_content(key, row, kind)
 
@@ -655,7 +655,7 @@ class Decryptor:
         return None
 
     def _unwrap_item_key(self, wrapped_key: bytes, key: EncryptionKey, row: EncryptedRow, kind: str) -> bytes:
-        if wrapped_key == ERASED_CIPHERTEXT:
+        if row.is_erased:
             raise ContentErasedError
         try:
             return unwrap_item_key(wrapped_key, key, row.commitment, encryption_context(row, kind))

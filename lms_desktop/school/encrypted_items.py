@@ -6,6 +6,7 @@ people, groups (their teaching assistants) or `EVERYONE`. An item's ``student`` 
 """
 
 from collections.abc import Sequence
+from enum import IntEnum
 from typing import Annotated, ClassVar, Final
 
 from msgspec.structs import astuple
@@ -121,6 +122,23 @@ EMBARGOED = -1
 Until then, the item's key is masked. See `courses.embargo`.
 """
 
+
+class ContentState(IntEnum):
+    """Whether an item's content is still stored. It only ever advances, and never depends on the content."""
+
+    LIVE = 0
+    REMOVED = 1
+    """Deleted or replaced, but kept with its keys and files, so that staff can restore it."""
+    DISCARDED = 2
+    """Obsolete. Only the log still has its content."""
+    ERASED = 3
+
+
+def is_live_sql(alias: str) -> str:
+    """Return an SQL condition: the ``school_items`` row with this alias is `ContentState.LIVE`."""
+    return f"{alias}.state = {ContentState.LIVE:d}"
+
+
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_items (
     item INTEGER PRIMARY KEY,
@@ -130,6 +148,7 @@ CREATE TABLE IF NOT EXISTS school_items (
     assignment INTEGER NOT NULL,
     student INTEGER NOT NULL,
     {ORIGIN_COLUMNS},
+    state INTEGER NOT NULL,
     manifest BLOB,
     size INTEGER,
     staff_group INTEGER,
@@ -154,7 +173,8 @@ CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients 
 
 ITEM_COLUMNS = (
     "ei.ciphertext, ei.commitment, ei.staff_key, ei.staff_wrapped_key, ei.staff_group, "
-    "er.key AS student_key, er.wrapped_key AS student_wrapped_key"
+    "er.key AS student_key, er.wrapped_key AS student_wrapped_key, "
+    f"ei.state >= {ContentState.DISCARDED:d} AS is_erased"
 )
 """Selects the encrypted fields of an `EncryptedRow` from the tables of `join_item`."""
 
@@ -257,6 +277,7 @@ def store_item(  # noqa: PLR0913
         assignment=assignment,
         student=student,
         **ctx.origin,
+        state=ContentState.ERASED if ctx.erased else ContentState.LIVE,
         manifest=None if blob is None else blob.manifest,
         size=None if blob is None else blob.size,
         staff_group=content.group,
@@ -272,35 +293,45 @@ def store_item(  # noqa: PLR0913
 
 
 def release_item(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
-    """Like `set_recipient`, for a validated key that may be `DEFERRED_KEY`.
+    """Like `add_recipient`, for a validated key that may be `DEFERRED_KEY`.
 
     A deferred key is stored under the generation `NO_KEYS`. The student's first sign-in makes it stale, just
     as a reset would, and so staff apps rewrap it. It never replaces a key that the student already has.
     """
     sql = "SELECT 1 FROM school_item_recipients WHERE item = ? AND recipient = ?"
     if not wrapped_key.is_deferred:
-        set_recipient(db, item, recipient, wrapped_key)
+        add_recipient(db, item, recipient, wrapped_key)
     elif db.execute(sql, (item, recipient)).fetchone() is None:
-        set_recipient(db, item, recipient, WrappedKey(NO_KEYS, DEFERRED_KEY.ciphertext))
+        add_recipient(db, item, recipient, WrappedKey(NO_KEYS, DEFERRED_KEY.ciphertext))
 
 
-def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
+def add_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
     """Add or replace the wrapped key with which a recipient decrypts an item.
 
     If the item is erased, a placeholder is stored instead, so the result is the same as if the erasure had
     come afterwards.
     """
     # A single INSERT ... SELECT is slower, because SQLite copies the changed pages to a statement journal.
-    row = db.execute("SELECT staff_wrapped_key, course FROM school_items WHERE item = ?", (item,)).fetchone()
+    row = db.execute("SELECT state, course FROM school_items WHERE item = ?", (item,)).fetchone()
     if row is not None:
-        staff_key, course_id = row
-        ciphertext = ERASED_CIPHERTEXT if staff_key == ERASED_CIPHERTEXT else wrapped_key.ciphertext
+        state, course_id = row
+        ciphertext = ERASED_CIPHERTEXT if state >= ContentState.DISCARDED else wrapped_key.ciphertext
         sql = "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?, ?)"
         db.execute(sql, (item, recipient, wrapped_key.key, ciphertext, course_id))
 
 
+def _advance_state(db: Database, item: int, state: ContentState) -> None:
+    db.execute("UPDATE school_items SET state = max(state, ?) WHERE item = ?", (state, item))
+
+
+def remove_item(db: Database, item: int) -> None:
+    """Take an item out of use, but keep its content, keys and blob, so that staff can restore it."""
+    _advance_state(db, item, ContentState.REMOVED)
+
+
 def discard_item(db: Database, item: int) -> None:
     """Free the content and blob of an obsolete item. The row stays, so that erasure finds its log entry."""
+    _advance_state(db, item, ContentState.DISCARDED)
     db.execute(
         "UPDATE school_items SET ciphertext = x'00', staff_wrapped_key = x'00', manifest = NULL, size = NULL "
         "WHERE item = ?",
@@ -324,6 +355,9 @@ def erase_items(db: Database, positions: Sequence[int]) -> None:
     This is the `EraseFunction` of commands whose only content is an encrypted item.
     """
     _erase_content(db, positions)
+    execute_for_entries(
+        db, "UPDATE school_items SET state = ? WHERE position", positions, ContentState.ERASED
+    )
     items = execute_for_entries(db, "SELECT item FROM school_items WHERE position", positions)
     db.executemany("UPDATE school_item_recipients SET wrapped_key = x'00' WHERE item = ?", items)
 
@@ -348,6 +382,7 @@ class EncryptedRow(Row):
             `staff_wrapped_key`.
         student_key: The generation of the student's key that unwraps `student_wrapped_key`. It is `NO_KEYS`
             if the item was released with a deferred key, and None if it has not been released.
+        is_erased: The content and its keys were erased or discarded.
     """
 
     course: int
@@ -363,6 +398,7 @@ class EncryptedRow(Row):
     student_key: int | None
     student_wrapped_key: bytes | None
     staff_group: int | None
+    is_erased: bool
 
     @property
     def context_assignment(self) -> int:

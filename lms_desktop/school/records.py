@@ -38,13 +38,14 @@ from lms_desktop.school.encrypted_items import (
     ErasableWrappedKey,
     ItemPlaintext,
     WrappedKey,
+    add_recipient,
     discard_item,
     erase_items,
+    is_live_sql,
     is_provisional_key,
     join_item,
     release_item,
     require_new_item,
-    set_recipient,
     store_item,
     validate_encrypted_item,
     validate_student_wrapped_key,
@@ -581,11 +582,11 @@ def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item:
     )
     add_declared_bytes(db, student, command.linked_bytes)
     for key in command.groups:
-        set_recipient(db, item, key.group, key.wrapped_key)
+        add_recipient(db, item, key.group, key.wrapped_key)
     if command.disclosed_key is not None and command.embargo is not None:
         store_embargoed_key(db, item, command.embargo, command.disclosed_key)
     elif command.disclosed_key is not None:
-        set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
+        add_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
 
 
 def _prune_versions(
@@ -865,7 +866,7 @@ def list_records(  # noqa: PLR0913
             SELECT 1 FROM school_item_recipients r WHERE r.item = v.item AND r.recipient = :recipient)
             AND v.assignment NOT IN (SELECT stable_id FROM school_drafts WHERE course = :course)"""
     grouping = "v.item" if history else "v.assignment, v.student, v.slot"
-    sql = f"""{RECORDS_SQL} WHERE ei.staff_wrapped_key <> x'00' AND d.item IN (SELECT item FROM (
+    sql = f"""{RECORDS_SQL} WHERE {is_live_sql("ei")} AND d.item IN (SELECT item FROM (
         SELECT v.item, max(v.position) FROM school_records v WHERE {where} GROUP BY {grouping}))
         ORDER BY d.position"""
     params = {**filters, "reader": reader, "recipient": EVERYONE if is_public else reader, "group": group}
@@ -883,13 +884,13 @@ class UnreleasedAttachmentRow(Row):
 def list_unreleased_attachments(db: Database, course: int, assignment: int) -> list[UnreleasedAttachmentRow]:
     """Return the students whose records wait for a grade's release. Replaced and erased ones are ignored."""
     types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.WITH_GRADE]
-    sql = """
+    sql = f"""
         SELECT u.student, min(i.timestamp) AS timestamp FROM (
             SELECT item, student, is_released, max(position) FROM school_records
             WHERE course = ? AND type IN (SELECT value FROM json_each(?)) AND assignment = ?
             GROUP BY type, student, slot) u
         CROSS JOIN school_items i ON i.item = u.item
-        WHERE NOT u.is_released AND i.staff_wrapped_key <> x'00' GROUP BY u.student"""
+        WHERE NOT u.is_released AND {is_live_sql("i")} GROUP BY u.student"""
     params = (course, msgspec.json.encode(types).decode(), assignment)
     return fetch_rows(UnreleasedAttachmentRow, db.execute(sql, params))
 
@@ -901,7 +902,7 @@ def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
     That happens if the draft is published without the secret that hides them, which nodes cannot check.
     """
     sql = f"""{RECORDS_SQL} WHERE d.item IN (
-            SELECT item FROM school_item_recipients WHERE recipient = {EMBARGOED} AND wrapped_key <> x'00')
+            SELECT item FROM school_item_recipients WHERE recipient = {EMBARGOED}) AND {is_live_sql("ei")}
         AND d.assignment IN (SELECT stable_id FROM school_assignments WHERE course = :course)
         AND NOT EXISTS (SELECT 1 FROM school_records v WHERE v.position > d.position
             AND (v.course, v.type, v.assignment, v.student, v.slot)

@@ -35,7 +35,6 @@ from lms_desktop.school.courses.plan_items import (
 from lms_desktop.school.deadlines import NO_DUE_DATE, Availability, effective_deadline
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import list_records
-from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
 from lms_desktop.school.years import CourseScope
 
@@ -344,7 +343,7 @@ async def _find_erased_drafts(
     erased = {draft.number for draft in readable.values() if draft.is_quiz}
     if any(row.record and row.summary is None and row.record not in readable for row in rows):
         stored = await session.query(list_drafts, course)
-        erased |= {row.draft for row in stored if row.ciphertext == ERASED_CIPHERTEXT}
+        erased |= {row.draft for row in stored if row.is_erased}
     return erased
 
 

@@ -18,7 +18,6 @@ from lms_desktop.school.discussions.listing import TopicPostRow
 from lms_desktop.school.discussions.posts import TopicPostContent
 from lms_desktop.school.discussions.topics import TopicRow
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key
 from lms_desktop.trust.topic_keys import is_topic_key_signed_by, unwrap_for_class, wrap_for_class
 from lms_desktop.wire import InvalidDataError
@@ -103,7 +102,7 @@ class TopicKeyring:
         Raises:
             CannotDecryptError: It is erased or damaged, or the user has none of these keys.
         """
-        if row.ciphertext == ERASED_CIPHERTEXT:
+        if row.is_erased:
             raise ContentErasedError
         decryptor = self._session.decryptor
         item_key = await self._item_key(row)

@@ -54,7 +54,6 @@ from lms_desktop.school.messages.threads import (
     list_threads_of_student,
     list_unanswered_counts,
 )
-from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor.tutor import DocumentRow
 
 PREVIEW_CHARS = 200
@@ -471,7 +470,7 @@ def _to_post(
         unread=is_staff and row.seen is None,
         error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
         read_ms=row.seen,
-        is_erased=row.ciphertext == ERASED_CIPHERTEXT,
+        is_erased=row.is_erased,
     )
 
 

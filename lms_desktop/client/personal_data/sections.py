@@ -26,7 +26,6 @@ from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.limits import MAX_ANNOUNCEMENTS_PER_QUERY
 from lms_desktop.school.messages.threads import list_class_answers
-from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.school.tutor.tutor import ExchangeRow, list_author_exchanges
 from lms_desktop.text.markdown import IMAGE_URL, content_to_html
@@ -74,7 +73,7 @@ async def export_tutor(export: StudentCourseExport) -> None:
     rows: list[ExchangeRow] = []
     before = 0
     while page := await session.query(list_author_exchanges, export.student, export.course, before):
-        rows += [row for row in page if row.staff_wrapped_key != ERASED_CIPHERTEXT]
+        rows += [row for row in page if not row.is_erased]
         before = page[-1].position
     decrypt = decrypt_own_exchanges if export.is_own else decrypt_exchanges_as_staff
     for exchange in reversed(await decrypt(session, rows)):

@@ -207,6 +207,7 @@ async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> Sub
         student_key.key,
         student_key.ciphertext,
         encrypted.group,
+        is_erased=False,
     )
     return session.decryptor.decrypt_as_student(row, SubmissionContent)
 

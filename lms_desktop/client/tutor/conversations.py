@@ -263,6 +263,7 @@ def _pending_row(session: Session, key: tuple[int, bytes, int], command: TutorEx
         None if student is None else student.key,
         None if student is None else student.ciphertext,
         command.content.group,
+        False,
         0,
         session.person.name,
         command.conversation,

@@ -12,6 +12,7 @@ import msgspec
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.memberships import OPEN, PERIODS_JSON_SQL, first_roster_time, gaps_between
 from lms_desktop.school.deadlines import Absences
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role
@@ -106,7 +107,7 @@ def list_lesson_changes(db: Database, course: int, first_slot: int, last_slot: i
     """Return every unerased version of the lessons in an inclusive range of slots, in log order."""
     sql = f"""
         SELECT item FROM school_records d WHERE {_IN_COURSE} AND slot BETWEEN ? AND ?
-            AND (SELECT i.staff_wrapped_key FROM school_items i WHERE i.item = d.item) <> x'00'"""
+            AND (SELECT {is_live_sql("i")} FROM school_items i WHERE i.item = d.item)"""
     items = db.execute(sql, (course, LessonChange.TYPE, first_slot, last_slot))
     return get_records(db, tuple(item for (item,) in items))
 

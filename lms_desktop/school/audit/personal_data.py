@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.memberships import OPEN
 from lms_desktop.school.courses.overrides import OverrideIdRow
-from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
+from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, is_live_sql, join_item
 from lms_desktop.school.paper.placements import PageState
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.schema import Database
@@ -41,7 +41,7 @@ def list_personal_items(db: Database, student: int, course: int) -> list[Persona
         LEFT JOIN school_posts m ON m.post = i.item
         LEFT JOIN school_threads t ON t.question = coalesce(m.question, i.item)
         LEFT JOIN school_people p ON p.person = i.author
-        WHERE i.student = ? AND i.course = ? AND i.staff_wrapped_key <> x'00'
+        WHERE i.student = ? AND i.course = ? AND {is_live_sql("i")}
         ORDER BY thread, i.position"""
     return fetch_rows(PersonalItemRow, db.execute(sql, (student, course)))
 
@@ -70,12 +70,13 @@ def list_overrides_before_key(db: Database, student: int, course: int) -> list[O
     An override's student is encrypted. The result therefore has every override of the course's published work
     that was made between the creation of the account and that of its current key.
     """
-    sql = """
+    sql = f"""
         SELECT o.override, o.assignment FROM school_people p
         JOIN school_person_keys k ON k.person = p.person AND k.key = p.first_key
         JOIN school_overrides o ON o.timestamp BETWEEN p.timestamp AND k.timestamp
         JOIN school_assignments a ON a.assignment = o.assignment
-        WHERE p.person = ? AND o.course = ? AND o.student_wrapped_key <> x'00'
+        CROSS JOIN school_items i ON i.item = o.override
+        WHERE p.person = ? AND o.course = ? AND {is_live_sql("i")}
         ORDER BY o.position"""
     return fetch_rows(OverrideIdRow, db.execute(sql, (student, course)))
 

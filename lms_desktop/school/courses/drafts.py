@@ -27,6 +27,7 @@ from lms_desktop.school.encrypted_items import (
     ItemPlaintext,
     WrappedKey,
     discard_item,
+    is_live_sql,
     item_eraser,
     join_item,
     require_new_item,
@@ -52,7 +53,6 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import (
-    ERASED_CIPHERTEXT,
     AttachedBlob,
     Command,
     ContentHash,
@@ -508,8 +508,8 @@ def list_drafts(db: Database, course: int) -> list[DraftRow]:
 
 def list_due_drafts(db: Database, now: int) -> list[DraftRow]:
     """Return the drafts of active courses that are scheduled at or before `now` (Unix ms), earliest first."""
-    where = """
+    where = f"""
         JOIN school_courses c ON c.course = d.course AND NOT c.archived
-        WHERE d.scheduled_at <= ? AND ei.ciphertext <> ? ORDER BY d.scheduled_at, d.position
+        WHERE d.scheduled_at <= ? AND {is_live_sql("ei")} ORDER BY d.scheduled_at, d.position
         """
-    return fetch_rows(DraftRow, db.execute(_DRAFTS + where, (now, ERASED_CIPHERTEXT)))
+    return fetch_rows(DraftRow, db.execute(_DRAFTS + where, (now,)))

@@ -5,7 +5,7 @@ the secret, and every node then unmasks the key. So publication needs no further
 when a storage node publishes a scheduled draft.
 """
 
-from lms_desktop.school.encrypted_items import EMBARGOED, EVERYONE, WrappedKey, set_recipient
+from lms_desktop.school.encrypted_items import EMBARGOED, EVERYONE, WrappedKey, add_recipient
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Database
 from lms_desktop.trust.primitives import domain_tag, keyed_hash, tagged_hash
@@ -47,7 +47,7 @@ def mask_key(key: bytes, secret: bytes, commitment: bytes) -> bytes:
 
 def store_embargoed_key(db: Database, item: int, embargo: int, masked_key: bytes) -> None:
     """Store an item's masked key. It is disclosed at once if the draft has been published meanwhile."""
-    set_recipient(db, item, EMBARGOED, WrappedKey(embargo, masked_key))
+    add_recipient(db, item, EMBARGOED, WrappedKey(embargo, masked_key))
     row = db.execute("SELECT secret FROM school_lifted_embargoes WHERE embargo = ?", (embargo,)).fetchone()
     if row is not None:
         lift_embargo(db, row[0])
@@ -67,5 +67,5 @@ def lift_embargo(db: Database, secret: bytes) -> None:
     for item, commitment, masked_key in db.execute(sql, (EMBARGOED, embargo)).fetchall():
         is_erased = masked_key == ERASED_CIPHERTEXT
         key = masked_key if is_erased else mask_key(masked_key, secret, commitment)
-        set_recipient(db, item, EVERYONE, WrappedKey(1, key))
+        add_recipient(db, item, EVERYONE, WrappedKey(1, key))
     db.execute("DELETE FROM school_item_recipients WHERE recipient = ? AND key = ?", (EMBARGOED, embargo))

@@ -18,6 +18,7 @@ from lms_desktop.school.encrypted_items import (
     EncryptedItem,
     EncryptedRow,
     WrappedKeyBytes,
+    is_live_sql,
     item_eraser,
     join_item,
     require_new_item,
@@ -216,7 +217,7 @@ def list_override_ids(db: Database, person: int, scope: CourseScope = ALL_COURSE
         ) f
         CROSS JOIN school_overrides o ON o.course = f.course
         CROSS JOIN school_items i ON i.item = o.override
-        WHERE i.ciphertext <> x'00' AND {scope.sql("f.course")} ORDER BY o.position
+        WHERE {is_live_sql("i")} AND {scope.sql("f.course")} ORDER BY o.position
         """,
         {"person": person},
     )

@@ -21,10 +21,11 @@ from lms_desktop.school.encrypted_items import (
     EncryptedRow,
     ItemPlaintext,
     WrappedKey,
+    add_recipient,
     erase_items,
+    is_live_sql,
     join_item,
     require_new_item,
-    set_recipient,
     store_item,
     validate_encrypted_item,
     validate_student_wrapped_key,
@@ -182,7 +183,7 @@ def _apply_topic_key_share(db: Database, command: TopicKeyShare, ctx: CommandCon
             insert(
                 db, "school_topic_key_holders", key=command.key, holder=entry.holder, generation=generation
             )
-            set_recipient(db, command.key, entry.holder, entry.wrapped_key)
+            add_recipient(db, command.key, entry.holder, entry.wrapped_key)
             added.append(entry.holder)
     return RuleResult((command.key, tuple(added)), Changes.DISCUSSIONS, course=course, audited=False)
 
@@ -215,7 +216,7 @@ _KEYS = f"""
 SELECT t.key, t.signature, ei.course, ei.assignment, ei.author, ei.client_session, ei.seq, ei.timestamp,
     {ITEM_COLUMNS}, w.recipient AS staff_group, coalesce(w.key, ei.staff_key) AS staff_key,
     coalesce(w.wrapped_key, ei.staff_wrapped_key) AS staff_wrapped_key,
-    ei.staff_wrapped_key = x'00' OR ei.staff_key < c.generation OR EXISTS (
+    NOT {is_live_sql("ei")} OR ei.staff_key < c.generation OR EXISTS (
         SELECT 1 FROM school_topic_key_holders h
         WHERE h.key = t.key AND h.generation IS NOT {_CURRENT_GENERATION}) AS is_outdated,
     (SELECT json_group_array(h.holder) FROM school_topic_key_holders h WHERE h.key = t.key AND EXISTS (
@@ -264,13 +265,14 @@ def list_eligible_students(db: Database, course: int) -> list[EligibleStudentRow
     A student whose passphrase was reset is left out until their earlier topic keys have been rewrapped, which
     may need the approval of the course's staff.
     """
-    sql = """
+    sql = f"""
         SELECT e.student, p.key, p.encryption FROM school_enrolments e
         CROSS JOIN school_people p ON p.person = e.student
         CROSS JOIN school_principals q ON q.number = e.student
         WHERE e.course = ? AND e.active AND q.active AND p.encryption NOT NULL AND NOT EXISTS (
             SELECT 1 FROM school_item_recipients w CROSS JOIN school_topic_keys t ON t.key = w.item
-            WHERE w.recipient = e.student AND w.key < p.first_key AND w.wrapped_key <> x'00'
+            CROSS JOIN school_items i ON i.item = w.item
+            WHERE w.recipient = e.student AND w.key < p.first_key AND {is_live_sql("i")}
                 AND t.course = e.course)
         ORDER BY e.student"""
     return fetch_rows(EligibleStudentRow, db.execute(sql, (course,)))

@@ -22,9 +22,9 @@ from lms_desktop.school.encrypted_items import (
     ErasableWrappedKey,
     ItemPlaintext,
     WrappedKey,
+    add_recipient,
     erase_items,
     require_new_item,
-    set_recipient,
     store_item,
     validate_encrypted_item,
 )
@@ -216,7 +216,7 @@ def _store_version(
         return False
     if not (arrival.is_by_staff or is_holder(db, class_key.key, ctx.author)):
         return False
-    set_recipient(db, ctx.record_id, CLASS, class_key)
+    add_recipient(db, ctx.record_id, CLASS, class_key)
     return True
 
 
@@ -308,7 +308,7 @@ def _share_versions(
         if approve or not _is_held(db, entry.version):
             shared.append(entry)
     for entry in shared:
-        set_recipient(db, entry.version, CLASS, entry.class_key)
+        add_recipient(db, entry.version, CLASS, entry.class_key)
     return RuleResult(
         tuple(entry.version for entry in shared),
         Changes.DISCUSSIONS,

@@ -22,6 +22,7 @@ from lms_desktop.school.courses.assignments import (
     require_active_assignment,
 )
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
@@ -112,7 +113,7 @@ IS_HELD_SQL: Final = (
 
 def is_erased_sql(item: str) -> str:
     """Return an SQL expression: whether the version or key `item`, an SQL expression, has been erased."""
-    return f"(SELECT y.staff_wrapped_key = x'00' FROM school_items y WHERE y.item = {item})"
+    return f"(SELECT NOT {is_live_sql('y')} FROM school_items y WHERE y.item = {item})"
 
 
 def version_count_sql(assignment: str, author: str) -> str:

@@ -9,6 +9,7 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -117,9 +118,9 @@ def list_open_offers(db: Database, person: int) -> list[OfferRow]:
         SELECT d.item AS offer, d.course AS source, r.title AS source_title, c.course,
             t.title AS course_title, d.student, p.name, a.name AS author_name, i.timestamp
         FROM school_staff s
-        CROSS JOIN school_item_recipients k ON k.recipient = s.course AND k.wrapped_key <> x'00'
+        CROSS JOIN school_item_recipients k ON k.recipient = s.course
         CROSS JOIN school_records d ON d.item = k.item AND d.type = :offer
-        JOIN school_items i ON i.item = d.item
+        JOIN school_items i ON i.item = d.item AND {is_live_sql("i")}
         JOIN school_courses c ON c.course = s.course AND NOT c.archived
         JOIN school_revisions t ON t.revision = c.revision
         JOIN school_courses o ON o.course = d.course

@@ -1,6 +1,7 @@
 """The files that staff need to grade without a network."""
 
 from lms_desktop.school.courses.courses import teaches_student_sql
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.paper.placements import SCANNED_PAGE, SCANS_OF_PLACEMENT_SQL, SCRIPT, PageState
 from lms_desktop.school.schema import Database
 from lms_desktop.school.year_archives import archive_year_sql
@@ -21,7 +22,7 @@ SELECT manifest, size FROM (
     LEFT JOIN school_assignments a ON a.assignment = i.assignment
     LEFT JOIN school_submission_status t ON t.student = i.student AND t.assignment = i.assignment
     LEFT JOIN school_grades g ON g.grade = t.released
-    WHERE a.archived IS NOT 1 AND i.type <> '{SCANNED_PAGE}'
+    WHERE a.archived IS NOT 1 AND i.type <> '{SCANNED_PAGE}' AND {is_live_sql("i")}
         AND (i.student = 0 OR {teaches_student_sql("i.student")})
     UNION ALL SELECT i.manifest, i.size, i.position, NOT EXISTS (
         SELECT 1 FROM school_records v WHERE v.course = i.course AND v.type = '{SCRIPT}'

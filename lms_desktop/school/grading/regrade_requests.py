@@ -12,6 +12,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import assignment_kind, require_assignment_staff
 from lms_desktop.school.courses.courses import teaches_student_sql
+from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave, Writers
@@ -184,7 +185,7 @@ def _select_notices(db: Database, members: str, where: str, *arguments: int | st
         SELECT d.*, i.timestamp, r.title, c.title AS course_title FROM {members} f
         CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
         CROSS JOIN school_records d ON d.course = f.course AND d.type = ?
-        CROSS JOIN school_items i ON i.item = d.item AND i.staff_wrapped_key <> x'00'
+        CROSS JOIN school_items i ON i.item = d.item AND {is_live_sql("i")}
         JOIN school_assignments a ON a.assignment = d.assignment
         JOIN school_revisions r ON r.revision = a.revision
         JOIN school_revisions c ON c.revision = k.revision

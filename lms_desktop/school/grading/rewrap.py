@@ -17,7 +17,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import reject_keyless_staff, require_staff
 from lms_desktop.school.courses.key_holders import list_key_holders
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, set_recipient
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, add_recipient, is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -149,7 +149,7 @@ def _apply_student_rewrap(db: Database, command: StudentRewrap, ctx: CommandCont
             rewrapped.append((area, entry))
     changes = Changes.NOTHING
     for area, entry in rewrapped:
-        set_recipient(db, entry.item, command.student, entry.wrapped_key)
+        add_recipient(db, entry.item, command.student, entry.wrapped_key)
         changes |= area
     return RuleResult(
         (command.course, command.student, tuple(entry.item for _, entry in rewrapped)),
@@ -275,19 +275,19 @@ def _stale_sql(course: str, student: str, key: str) -> str:
     """Return a FROM clause: the unerased items ``i`` that are wrapped for a key generation before `key`."""
     return f"""FROM school_item_recipients r CROSS JOIN school_items i ON i.item = r.item
         WHERE r.recipient = {student} AND r.item_course = {course} AND r.key < {key}
-            AND r.wrapped_key <> x'00'"""
+            AND {is_live_sql("i")}"""
 
 
 def _outside_group_sql(student: str, group: str) -> str:
     """Return a FROM clause: a student's unerased items ``i`` in ``:course`` that `group` cannot read."""
     return f"""FROM school_items i WHERE i.student = {student} AND i.course = :course
-        AND i.staff_group IS NOT {group} AND i.staff_wrapped_key <> x'00'"""
+        AND i.staff_group IS NOT {group} AND {is_live_sql("i")}"""
 
 
 _COLUMNS = (
     "i.item, i.type AS kind, i.course, i.assignment, i.author, i.client_session, i.seq, i.timestamp, "
     "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.staff_group, "
-    "NULL AS student_key, NULL AS student_wrapped_key"
+    "NULL AS student_key, NULL AS student_wrapped_key, FALSE AS is_erased"
 )
 
 
@@ -316,7 +316,7 @@ def list_records_missing_group(db: Database, course: int, group: int) -> list[St
     types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.ASSISTANTS]
     sql = f"""
         SELECT {_COLUMNS} FROM school_records d CROSS JOIN school_items i ON i.item = d.item
-        WHERE d.course = ? AND d.type IN (SELECT value FROM json_each(?)) AND i.staff_wrapped_key <> x'00'
+        WHERE d.course = ? AND d.type IN (SELECT value FROM json_each(?)) AND {is_live_sql("i")}
             AND NOT EXISTS (SELECT 1 FROM school_item_recipients r WHERE r.item = i.item AND r.recipient = ?)
         ORDER BY i.position DESC"""
     return fetch_rows(StaleItemRow, db.execute(sql, (course, msgspec.json.encode(types).decode(), group)))

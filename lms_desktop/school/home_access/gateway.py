@@ -11,7 +11,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import MINUTE
-from lms_desktop.school.encrypted_items import EncryptedRow
+from lms_desktop.school.encrypted_items import EncryptedRow, is_live_sql
 from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.paper.scripts import Script
@@ -120,7 +120,7 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
     paper test and its results, only the newest released version counts, because an earlier version may have
     included a classmate's page.
     """
-    sql = """
+    sql = f"""
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
         SELECT item.course, item.assignment FROM (
             SELECT course, assignment, revision FROM school_assignments WHERE course IN own
@@ -138,7 +138,7 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
         WHERE f.student = :student AND f.manifest = :manifest AND t.released NOT NULL
         UNION SELECT 0, 0 FROM school_items i
         CROSS JOIN school_item_recipients r ON r.item = i.item AND r.recipient = i.student
-        WHERE i.student = :student AND i.type = :card AND i.manifest = :manifest"""
+        WHERE i.student = :student AND i.type = :card AND i.manifest = :manifest AND {is_live_sql("i")}"""
     viewer = _viewer(db, student, permits)
     uses = db.execute(sql, {"student": student, "manifest": manifest, "card": ReportCard.TYPE}).fetchall()
     uses += _list_script_blob_uses(db, student, manifest)

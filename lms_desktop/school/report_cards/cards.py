@@ -8,7 +8,7 @@ from msgspec import Meta
 from lms_desktop.assessment.grading_scheme import Day
 from lms_desktop.i18n import N_
 from lms_desktop.school.cohorts.membership_dates import MAX_PERIODS
-from lms_desktop.school.encrypted_items import EVERYONE
+from lms_desktop.school.encrypted_items import EVERYONE, is_live_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import (
@@ -226,7 +226,7 @@ class SubjectWithoutReports(RecordContent):
     OUTLIVES_COURSE = True
 
 
-_LIVE = "d.type = :type AND ei.staff_wrapped_key <> x'00'"
+_LIVE = f"d.type = :type AND {is_live_sql('ei')}"
 
 
 @query

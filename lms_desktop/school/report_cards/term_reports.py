@@ -10,7 +10,7 @@ from lms_desktop.assessment.grading_scheme import Label
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import is_enrolled
 from lms_desktop.school.courses.memberships import first_roster_time
-from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
+from lms_desktop.school.encrypted_items import ITEM_COLUMNS, is_live_sql, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import is_erased_leaver
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -265,7 +265,7 @@ def _list_student_records(db: Database, course: int, students: Numbers, conditio
         FROM school_records d {join_item("d.item", "d.student")}
         JOIN school_people p ON p.person = ei.author
         WHERE d.course = ? AND d.assignment = 0 AND d.student IN {id_list_sql(students)}
-            AND ei.staff_wrapped_key <> x'00' AND {condition}
+            AND {is_live_sql("ei")} AND {condition}
         ORDER BY d.position"""
     return fetch_rows(RecordRow, db.execute(sql, (course,)))
 
@@ -301,7 +301,8 @@ def list_received_reports(db: Database, course: int, term: int) -> list[Received
         CROSS JOIN school_records d ON d.item = k.item AND d.slot = :term
         CROSS JOIN school_courses c ON c.course = d.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
-        WHERE k.recipient = :course AND k.wrapped_key <> x'00' AND {is_current_report_sql("d")}
+        CROSS JOIN school_items i ON i.item = d.item
+        WHERE k.recipient = :course AND {is_live_sql("i")} AND {is_current_report_sql("d")}
         ORDER BY d.position"""
     arguments = {"term": term, "course": course}
     return fetch_rows(ReceivedReportRow, db.execute(sql, arguments))

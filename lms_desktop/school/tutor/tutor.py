@@ -41,7 +41,6 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import (
-    ERASED_CIPHERTEXT,
     Command,
     Database,
     Erasable,
@@ -266,7 +265,7 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         command,
         ctx,
         "exchange",
-        _without_ciphertext(command.content),
+        command.content if ctx.erased else replace(command.content, ciphertext=b""),
         course=command.course,
         assignment=command.assignment or 0,
         student=ctx.author,
@@ -286,14 +285,6 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
     return RuleResult(
         (exchange, command.course), Changes.TUTOR, course=command.course, audited=False, student=ctx.author
     )
-
-
-def _without_ciphertext(item: EncryptedItem) -> EncryptedItem:
-    """Return a copy of an item without its ciphertext, which readers fetch from the log instead.
-
-    An erased item keeps its placeholder, so that replaying it gives the same row as erasing it.
-    """
-    return item if item.ciphertext == ERASED_CIPHERTEXT else replace(item, ciphertext=b"")
 
 
 class TutorSettingRow(Row):
