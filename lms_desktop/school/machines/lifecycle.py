@@ -12,7 +12,6 @@ from lms_desktop.school.machines.machines import (
     RulesVersion,
     add_machine,
     common_rules_version,
-    identity_bytes,
     machine_public_keys,
     require_unused_curve_key,
     retire_machine,
@@ -30,6 +29,7 @@ from lms_desktop.school.rules import (
     create_tables,
     get_principal,
     insert,
+    next_principal_id,
     register_tables,
     require,
     require_unused_signing_key,
@@ -54,9 +54,15 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.waits import restart_waits
 from lms_desktop.trust.envelope import Envelope, decode_payload
-from lms_desktop.trust.genesis import FirstMachine, Genesis
-from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.trust.genesis import Genesis
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.statements import (
+    recovery_statement,
+)
 from lms_desktop.wire import InvalidDataError, WireError, decode
+
+_MIN_ID_GAP: Final = 1 << 32
+_ID_GAP_RANGE: Final = 1 << 40
 
 DEFAULT_IDLE_MINUTES: Final = 10
 MAX_IDLE_MINUTES: Final = 30
@@ -85,7 +91,7 @@ class SchoolRecovery(Command):
 
     Attributes:
         machine: The epoch's only initial voter: an existing machine, or the next principal ID for a new one.
-        proof: That machine's signature of `recovery_message`.
+        proof: That machine's signature of `recovery_statement`.
         retained_machines: Other machines that remain members. All the rest are retired.
     """
 
@@ -137,15 +143,6 @@ DEFAULT_SAFETY_MESSAGE: Final = N_(
 """Shown to a student at risk if the school has not set its own message."""
 
 
-_RECOVERY_TAG = b"LMS/v1/restart\0"
-
-
-def recovery_message(cluster_id: bytes, author: int, epoch: int, info: FirstMachine) -> bytes:
-    """Return the message that the new epoch's first voter signs in `SchoolRecovery`."""
-    numbers = author.to_bytes(8, "big") + epoch.to_bytes(8, "big")
-    return tagged_hash(_RECOVERY_TAG, cluster_id, numbers, identity_bytes(info))
-
-
 class RecoveryEntryError(InvalidDataError):
     """A log entry that should start an epoch does not contain a valid `SchoolRecovery`."""
 
@@ -181,6 +178,7 @@ CREATE TABLE IF NOT EXISTS school_settings (
     name TEXT NOT NULL,
     zone TEXT NOT NULL,
     recovery BLOB NOT NULL,
+    recovery_signing BLOB NOT NULL,
     rules_version INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     student_pins INTEGER NOT NULL,
@@ -196,7 +194,8 @@ CREATE TABLE IF NOT EXISTS school_epochs (
     position INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     author INTEGER NOT NULL,
-    machine INTEGER NOT NULL
+    machine INTEGER NOT NULL,
+    first_id INTEGER NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_clock_corrections (
     position INTEGER PRIMARY KEY,
@@ -332,7 +331,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
     epoch = select_int(db, "SELECT max(epoch) FROM school_epochs") + 1
     require(command.epoch == epoch, Outcome.EPOCH_OUT_OF_ORDER)
     info = command.info
-    is_new = command.machine == select_int(db, "SELECT max(number) FROM school_principals") + 1
+    is_new = command.machine == next_principal_id(db)
     if is_new:
         require_unused_signing_key(db, info.signing_public)
         require_unused_curve_key(db, info.curve_public)
@@ -341,8 +340,8 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         require(keys == (info.signing_public, info.curve_public), Outcome.EPOCH_OUT_OF_ORDER)
     for machine in command.retained_machines:
         require(machine_public_keys(db, machine) is not None, Outcome.UNKNOWN_MACHINE)
-    message = recovery_message(ctx.cluster_id, ctx.author, command.epoch, info)
-    require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
+    statement = recovery_statement(ctx.cluster_id, ctx.author, command.epoch, info)
+    require(statement.is_signed_by(info.signing_public, command.proof), Outcome.BAD_KEY_PROOF)
     retained = {command.machine, *command.retained_machines}
     for (machine,) in db.execute("SELECT machine FROM school_machines ORDER BY machine").fetchall():
         if machine not in retained:
@@ -365,6 +364,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         timestamp=ctx.timestamp,
         author=ctx.author,
         machine=command.machine,
+        first_id=_first_id_of_new_epoch(db, ctx),
     )
     return RuleResult(
         (command.epoch, command.machine),
@@ -372,6 +372,15 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         count=command.epoch,
         subject=info.name,
     )
+
+
+def _first_id_of_new_epoch(db: Database, ctx: CommandContext) -> int:
+    """Skip a random number of IDs, so that none is given out that a lost history has used.
+
+    If one backup is restored twice, the epoch number repeats, and so does the timestamp on a computer whose
+    clock is behind. The command's record ID does not, because it is the hash of a random client session.
+    """
+    return next_principal_id(db) + _MIN_ID_GAP + ctx.record_id % _ID_GAP_RANGE
 
 
 def validate_genesis(genesis: Genesis) -> None:
@@ -416,6 +425,7 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
         name=genesis.school,
         zone=genesis.zone,
         recovery=genesis.recovery_public,
+        recovery_signing=genesis.recovery_signing_public,
         rules_version=genesis.rules_version,
         timestamp=timestamp,
         student_pins=0,
@@ -436,7 +446,16 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
     )
     register_person_keys(db, person, administrator.signing_public, administrator.encryption_public, timestamp)
     machine = add_machine(db, genesis.machine, storage_node=True, token=None, timestamp=timestamp)
-    insert(db, "school_epochs", epoch=1, position=1, timestamp=timestamp, author=person, machine=machine)
+    insert(
+        db,
+        "school_epochs",
+        epoch=1,
+        position=1,
+        timestamp=timestamp,
+        author=person,
+        machine=machine,
+        first_id=1,
+    )
 
 
 _CLOCK_COLUMNS = frozenset(
@@ -523,13 +542,19 @@ class ClockCorrectionRow(Row):
 
 
 class EpochRow(Row):
-    """The start of an epoch: its first log index, time, author and initial voter."""
+    """The start of an epoch: its first log index, time, author and initial voter.
+
+    Attributes:
+        first_id: Where the epoch's principal IDs and course key generations start. It is 1 in the first
+            epoch. Unlike ``epoch``, it differs between two restores of the same backup.
+    """
 
     epoch: int
     position: int
     timestamp: int
     author: int
     machine: int
+    first_id: int
 
 
 @query(remote=Remote(rows=Scope.NONE))
