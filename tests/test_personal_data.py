@@ -37,7 +37,7 @@ OTHER_TABLES = {
     "Reported if a page is in no script": "page_placements",
     "Keys": """
         principals person_keys item_recipients key_generations staff_wrapped_keys topic_keys topic_key_holders
-        lifted_embargoes""",
+        lifted_embargoes key_confirmations""",
     "Bookkeeping about what is exported": """
         seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
         promotions declared_bytes""",

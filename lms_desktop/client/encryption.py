@@ -43,13 +43,17 @@ from lms_desktop.school.courses.courses import (
     list_staff_wrapped_keys,
 )
 from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
+from lms_desktop.school.courses.student_keys import list_trusted_keys
 from lms_desktop.school.encrypted_items import (
     DEFERRED_KEY,
     NO_KEYS,
     EncryptedItem,
     EncryptedRow,
     ItemPlaintext,
+    StaffItemKeyRow,
     WrappedKey,
+    key_candidates,
+    list_staff_item_keys,
 )
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.home_access.devices import get_device_pins
@@ -59,7 +63,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version
-from lms_desktop.school.schema import Timestamp
+from lms_desktop.school.schema import Timestamp, derive_record_id
 from lms_desktop.trust import item_encryption
 from lms_desktop.trust.devices import StaffPins
 from lms_desktop.trust.item_encryption import (
@@ -275,6 +279,10 @@ class PostContent(QuestionContent):
 
 
 C = TypeVar("C", bound=ItemPlaintext)
+_Candidate = tuple[bytes, EncryptionKey]
+"""A wrapped item key, and the key pair that should unwrap it."""
+_StaffKeyId = tuple[int, int, int | None]
+"""The arguments of `Decryptor.course_key`."""
 log = logging.getLogger(__name__)
 
 
@@ -304,7 +312,10 @@ class Recipient:
 
 
 DEFERRED_RECIPIENT = Recipient(NO_KEYS, b"")
-"""Stands for a student who has no working keys. See `client.release_keys`."""
+"""Stands for a student who has no working keys that the course trusts.
+
+A release to such a student counts at once, and `client.grading.rewrap` supplies the key later.
+"""
 
 
 def encrypt_item(
@@ -455,8 +466,18 @@ class Decryptor:
             if not pins.trusts(key, row.signature):
                 raise UntrustedKeyError
 
-    async def student_recipient(self, student: int) -> Recipient:
-        """Return a student's public encryption key, or `DEFERRED_RECIPIENT` if it is revoked or deactivated.
+    async def release_recipients(self, course: int, students: Sequence[int]) -> dict[int, Recipient]:
+        """Return, by student, the key for which a course's staff encrypt, or else `DEFERRED_RECIPIENT`."""
+        rows = await self._link.query(list_trusted_keys, course, tuple(students))
+        trusted = {row.student: Recipient(row.key, row.encryption) for row in rows}
+        return {student: trusted.get(student, DEFERRED_RECIPIENT) for student in students}
+
+    async def release_recipient(self, course: int, student: int) -> Recipient:
+        """Return one student's entry of `release_recipients`."""
+        return (await self.release_recipients(course, [student]))[student]
+
+    async def student_recipient(self, course: int, student: int) -> Recipient:
+        """Like `release_recipient`, for a student who must have signed in, and who may be the user.
 
         Raises:
             CannotDecryptError: The student has never signed in, so has no keys.
@@ -472,6 +493,8 @@ class Decryptor:
                 _("{name} has not signed in yet.").format(name=name),
                 hint=_("Try again after their first sign-in."),
             )
+        if student != self._person:
+            return await self.release_recipient(course, student)
         if rows[0].encryption is None:
             return DEFERRED_RECIPIENT
         return Recipient(rows[0].key, rows[0].encryption)
@@ -502,8 +525,47 @@ class Decryptor:
 
     async def item_key_as_staff(self, row: EncryptedRow, kind: str) -> bytes:
         """Unwrap an item's symmetric key with the staff key. `kind` is the item type, such as `GRADE`."""
-        key = await self.course_key(row.course, row.staff_key, row.staff_group)
-        return self._unwrap_item_key(row.staff_wrapped_key, key, row, kind)
+        try:
+            key = await self.course_key(row.course, row.staff_key, row.staff_group)
+            return self._unwrap_item_key(row.staff_wrapped_key, key, row, kind)
+        except CannotDecryptError:
+            (candidates,) = await self._load_staff_candidates([row])
+            if not candidates:
+                raise
+        return self._unwrap_any(candidates, row, kind)
+
+    async def _load_staff_candidates(self, rows: Sequence[EncryptedRow]) -> list[list[_Candidate]]:
+        """Return, for each row, all of its item's wrapped keys for which the user has a staff key."""
+        item_ids = [derive_record_id(row.author, row.client_session, row.seq) for row in rows]
+        courses = {item_id: row.course for item_id, row in zip(item_ids, rows, strict=True)}
+        stored: list[StaffItemKeyRow] = []
+        for start in range(0, len(item_ids), MAX_LIST_ITEMS):
+            stored += await self._link.query(
+                list_staff_item_keys, tuple(item_ids[start : start + MAX_LIST_ITEMS])
+            )
+        wrapped_keys = [
+            (each.item, (courses[each.item], wrapped.key, each.group), wrapped.ciphertext)
+            for each in stored
+            for wrapped in key_candidates(each.key, each.wrapped_key, each.earlier_keys)
+        ]
+        keys = await self._try_course_keys({key_id for _item, key_id, _ciphertext in wrapped_keys})
+        candidates: dict[int, list[_Candidate]] = {item_id: [] for item_id in item_ids}
+        for item_id, key_id, ciphertext in wrapped_keys:
+            key = keys[key_id]
+            if not isinstance(key, CannotDecryptError):
+                candidates[item_id].append((ciphertext, key))
+        return [candidates[item_id] for item_id in item_ids]
+
+    async def _try_course_keys(
+        self, key_ids: set[_StaffKeyId]
+    ) -> dict[_StaffKeyId, EncryptionKey | CannotDecryptError]:
+        keys: dict[_StaffKeyId, EncryptionKey | CannotDecryptError] = {}
+        for key_id in key_ids:
+            try:
+                keys[key_id] = await self.course_key(*key_id)
+            except CannotDecryptError as error:
+                keys[key_id] = error
+        return keys
 
     async def decrypt_as_staff(self, row: EncryptedRow, kind: type[C]) -> C:
         """Decrypt a row with the staff key and decode it as `kind`."""
@@ -516,30 +578,41 @@ class Decryptor:
         self, rows: Sequence[EncryptedRow], kind: type[C]
     ) -> list[C | CannotDecryptError]:
         """Decrypt rows with the staff key in a worker thread, returning the content or error for each."""
-        keys: dict[tuple[int, int, int | None], EncryptionKey | CannotDecryptError] = {}
-        key_ids = [(row.course, row.staff_key, row.staff_group) for row in rows]
-        for key_id in set(key_ids):
-            try:
-                keys[key_id] = await self.course_key(*key_id)
-            except CannotDecryptError as error:
-                keys[key_id] = error
-        return await asyncio.to_thread(
-            lambda: [
-                self._try_decrypt(row, keys[key_id], kind) for row, key_id in zip(rows, key_ids, strict=True)
-            ]
-        )
+        keys = await self._try_course_keys({(row.course, row.staff_key, row.staff_group) for row in rows})
+
+        def decrypt(row: EncryptedRow) -> C | CannotDecryptError:
+            key = keys[row.course, row.staff_key, row.staff_group]
+            if isinstance(key, CannotDecryptError):
+                return key
+            return self._try_decrypt(row, [(row.staff_wrapped_key, key)], kind)
+
+        results = await asyncio.to_thread(lambda: list(map(decrypt, rows)))
+        failed = [index for index, result in enumerate(results) if isinstance(result, CannotDecryptError)]
+        other_keys = await self._load_staff_candidates([rows[index] for index in failed])
+
+        def retry() -> None:
+            for index, candidates in zip(failed, other_keys, strict=True):
+                if candidates:
+                    results[index] = self._try_decrypt(rows[index], candidates, kind)
+
+        if failed:
+            await asyncio.to_thread(retry)
+        return results
 
     def _try_decrypt(
-        self, row: EncryptedRow, key: EncryptionKey | CannotDecryptError, kind: type[C]
+        self, row: EncryptedRow, candidates: Sequence[_Candidate], kind: type[C]
     ) -> C | CannotDecryptError:
-        if isinstance(key, CannotDecryptError):
-            return key
         try:
-            return self.decrypt_content(
-                self._unwrap_item_key(row.staff_wrapped_key, key, row, kind.TYPE), row, kind
-            )
+            return self.decrypt_content(self._unwrap_any(candidates, row, kind.TYPE), row, kind)
         except CannotDecryptError as error:
             return error
+
+    def _unwrap_any(self, candidates: Sequence[_Candidate], row: EncryptedRow, kind: str) -> bytes:
+        """Return the first item key that matches the row's commitment, or raise the last candidate's error."""
+        for wrapped_key, key in candidates[:-1]:
+            with contextlib.suppress(CannotDecryptError):
+                return self._unwrap_item_key(wrapped_key, key, row, kind)
+        return self._unwrap_item_key(*candidates[-1], row, kind)
 
     async def rewrap(self, items: Sequence[StaleItemRow], recipient: Recipient) -> tuple[ItemWrappedKey, ...]:
         """Wrap the keys of `items` for a new recipient, skipping those that the staff key cannot unwrap."""
@@ -562,9 +635,14 @@ class Decryptor:
             raise CannotDecryptError(_("This has not been released to you."))
         if row.student_key == NO_KEYS:
             raise ContentErasedError if row.is_erased else DeferredKeyError
-        if not self.has_own_key(row.student_key):
+        candidates = [
+            (wrapped.ciphertext, self.own_key(wrapped.key))
+            for wrapped in key_candidates(row.student_key, row.student_wrapped_key, row.earlier_student_keys)
+            if self.has_own_key(wrapped.key)
+        ]
+        if not candidates:
             raise OutdatedKeyError
-        return self._unwrap_item_key(row.student_wrapped_key, self.own_key(row.student_key), row, kind)
+        return self._unwrap_any(candidates, row, kind)
 
     def decrypt_as_student(self, row: EncryptedRow, kind: type[C]) -> C:
         """Decrypt a row with the signed-in student's key and decode it as `kind`."""
@@ -688,14 +766,14 @@ class Decryptor:
         newest = generations[0] if generations else None
         if group is not None and newest is not None and newest.generation not in unwrappable:
             with contextlib.suppress(CannotDecryptError):  # not course-wide staff
-                parent_key = await self.course_key(course, newest.parent_generation)
-                unwrappable[newest.generation] = newest.wrapped_for_parent, parent_key
+                await self.course_key(course, newest.parent_generation)
         for row in generations if group is not None else ():
-            if row.is_repaired and (course, row.parent_generation) in self._staff_keys:
+            if (course, row.parent_generation) in self._staff_keys:
                 parent_key = self._staff_keys[course, row.parent_generation]
                 unwrappable[row.generation] = row.wrapped_for_parent, parent_key
         chain = open_key_chain(self._cluster_id, owner, generations, unwrappable)
-        if chain.error is not None:
+        # Only a holder of the course key can break a group's chain without also breaking the course's.
+        if chain.error is not None and group is None:
             raise CannotDecryptError(str(chain.error), hint=_("Contact an administrator.")) from chain.error
         self._staff_keys.update({(owner, generation): key for generation, key in chain.keys.items()})
 

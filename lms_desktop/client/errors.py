@@ -143,12 +143,15 @@ class OutdatedKeyError(CannotDecryptError):
 
 
 class DeferredKeyError(OutdatedKeyError):
-    """An item was released before the user's first sign-in, and staff have yet to wrap its key for them."""
+    """An item was released while the user had no trusted key, and staff have yet to wrap its key for them."""
 
     def __init__(self) -> None:
         CannotDecryptError.__init__(
             self,
-            _("You cannot open this yet because it was released before your first sign-in."),
+            _(
+                "You cannot open this yet because it was released before your first sign-in, "
+                "or before your instructor confirmed your new passphrase."
+            ),
             hint=_("It becomes available after your instructor next signs in. If it does not, ask them."),
         )
 

@@ -1,8 +1,8 @@
 """Open the generations of a course or group key, each of which unwraps its predecessor.
 
 Nodes cannot check ciphertext, so someone who lacks a key can publish a generation that *breaks* this chain.
-Apps refuse a broken chain, because rotating or rewrapping would give that person the earlier work. They
-accept it again once the recovery kit has repaired it (`CourseRepairKeys`).
+Apps refuse a course's broken chain, because rotating or rewrapping would give that person the earlier work.
+They accept it again once the recovery kit has repaired it (`CourseRepairKeys`).
 """
 
 from collections.abc import Mapping, Sequence

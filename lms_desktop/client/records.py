@@ -22,9 +22,6 @@ from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, en
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.release_keys import (
-    release_recipient,
-)
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
@@ -201,9 +198,9 @@ async def prepare_save(  # noqa: PLR0913
     staff = staff or await session.decryptor.staff_recipient(course, student)
     reader = None
     if readers is Readers.STUDENT:
-        reader = await session.decryptor.student_recipient(student)
+        reader = await session.decryptor.student_recipient(course, student)
     elif release:
-        reader = await release_recipient(session, student)
+        reader = await session.decryptor.release_recipient(course, student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
     if readers is Readers.OTHER_COURSE:
         other = content.reading_course(slot)
@@ -448,7 +445,7 @@ async def wrap_for_students(
     keys = []
     for row, student in shares:
         item_key = await session.decryptor.item_key_as_staff(row, row.type)
-        reader = await release_recipient(session, student)
+        reader = await session.decryptor.release_recipient(row.course, student)
         wrapped_key = reader.wrap(item_key, encryption_context(row, row.type))
         keys.append(SharedKey(row.item, student, wrapped_key))
     return tuple(keys)

@@ -3,6 +3,11 @@
 Every ciphertext in the ledger is a row of ``school_items``, so erasure, rewrapping and blob replication need
 to know no other table. The course staff can read every item. ``school_item_recipients`` lists who else can:
 people, groups (their teaching assistants) or `EVERYONE`. An item's ``student`` is whom it is about, or 0.
+
+Nodes cannot check a wrapped key, so a new one must not destroy an earlier one. The author's key for the staff
+never changes, and a recipient's earlier keys stay beside the newest. Apps use whichever key matches the item's
+commitment. A key is *doubtful* if someone added it to an existing item with personal keys that no longer work,
+and so may have been stolen. Staff apps wrap such keys again.
 """
 
 from collections.abc import Sequence
@@ -14,7 +19,8 @@ from msgspec.structs import astuple
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
-from lms_desktop.school.queries import Row
+from lms_desktop.school.people.people import key_generation_of
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.quotas import add_declared_bytes
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -27,6 +33,7 @@ from lms_desktop.school.rules import (
     require,
     require_row,
     require_unused_id,
+    select_int,
 )
 from lms_desktop.school.schema import (
     ERASED_CIPHERTEXT,
@@ -36,9 +43,10 @@ from lms_desktop.school.schema import (
     Database,
     Erasable,
     Number,
+    Numbers,
     length_range,
 )
-from lms_desktop.wire import Record, encode, full_size
+from lms_desktop.wire import Record, decode, encode, full_size
 
 _MAX_INT_BYTES = 9  # bytes in MessagePack
 
@@ -85,6 +93,16 @@ It contains no secret. Its generation is one that nobody reaches.
 """
 NO_KEYS: Final = 0
 """A person's key generation before their first sign-in."""
+
+
+MAX_EARLIER_KEYS: Final = 8
+"""How many earlier keys a recipient's row keeps. The oldest stay, so that a flood cannot push one out."""
+
+
+class EarlierKeys(Record):
+    """The keys that one recipient was given for an item before the newest, oldest first."""
+
+    keys: Annotated[tuple[WrappedKey, ...], length_range(0, MAX_EARLIER_KEYS)]
 
 
 def _without_ciphertext(wrapped_key: WrappedKey) -> WrappedKey:
@@ -166,14 +184,19 @@ CREATE TABLE IF NOT EXISTS school_item_recipients (
     key INTEGER NOT NULL,
     wrapped_key BLOB NOT NULL,
     item_course INTEGER NOT NULL, -- so that one course's old keys are found without reading the others
+    added_by INTEGER NOT NULL, -- this and the next two are 0 for a key that came with the item
+    added_by_key INTEGER NOT NULL,
+    added_at INTEGER NOT NULL, -- a log index
+    earlier_keys BLOB, -- an encoded EarlierKeys
     PRIMARY KEY (item, recipient)
 ) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients (recipient, item_course, key);
+CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients (
+    recipient, item_course, key, added_by, added_by_key);
 """)
 
 ITEM_COLUMNS = (
     "ei.ciphertext, ei.commitment, ei.staff_key, ei.staff_wrapped_key, ei.staff_group, "
-    "er.key AS student_key, er.wrapped_key AS student_wrapped_key, "
+    "er.key AS student_key, er.wrapped_key AS student_wrapped_key, er.earlier_keys AS earlier_student_keys, "
     f"ei.state >= {ContentState.DISCARDED:d} AS is_erased"
 )
 """Selects the encrypted fields of an `EncryptedRow` from the tables of `join_item`."""
@@ -185,6 +208,19 @@ def join_item(item: str, recipient: str = "ei.student") -> str:
         f"JOIN school_items ei ON ei.item = {item} "
         f"LEFT JOIN school_item_recipients er ON er.item = ei.item AND er.recipient = {recipient}"
     )
+
+
+def is_doubtful_sql(alias: str) -> str:
+    """Return an SQL condition: the key in the ``school_item_recipients`` row with this alias is doubtful."""
+    return f"""({alias}.added_by <> 0 AND NOT EXISTS (
+        SELECT 1 FROM school_people adder WHERE adder.person = {alias}.added_by
+            AND adder.key = {alias}.added_by_key AND adder.encryption NOT NULL))"""
+
+
+def has_sound_key_sql(item: str, recipient: str) -> str:
+    """Return an SQL condition: the recipient has a key that is not doubtful. The arguments are SQL."""
+    return f"""EXISTS (SELECT 1 FROM school_item_recipients sound
+        WHERE sound.item = {item} AND sound.recipient = {recipient} AND NOT {is_doubtful_sql("sound")})"""
 
 
 def validate_student_wrapped_key(
@@ -292,7 +328,9 @@ def store_item(  # noqa: PLR0913
         release_item(db, item, student, content.student)
 
 
-def release_item(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
+def release_item(
+    db: Database, item: int, recipient: int, wrapped_key: WrappedKey, ctx: CommandContext | None = None
+) -> None:
     """Like `add_recipient`, for a validated key that may be `DEFERRED_KEY`.
 
     A deferred key is stored under the generation `NO_KEYS`. The student's first sign-in makes it stale, just
@@ -300,24 +338,56 @@ def release_item(db: Database, item: int, recipient: int, wrapped_key: WrappedKe
     """
     sql = "SELECT 1 FROM school_item_recipients WHERE item = ? AND recipient = ?"
     if not wrapped_key.is_deferred:
-        add_recipient(db, item, recipient, wrapped_key)
+        add_recipient(db, item, recipient, wrapped_key, ctx)
     elif db.execute(sql, (item, recipient)).fetchone() is None:
         add_recipient(db, item, recipient, WrappedKey(NO_KEYS, DEFERRED_KEY.ciphertext))
 
 
-def add_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
-    """Add or replace the wrapped key with which a recipient decrypts an item.
+def add_recipient(
+    db: Database, item: int, recipient: int, wrapped_key: WrappedKey, ctx: CommandContext | None = None
+) -> bool:
+    """Add a wrapped key with which a recipient decrypts an existing item, and keep their earlier ones.
 
     If the item is erased, a placeholder is stored instead, so the result is the same as if the erasure had
     come afterwards.
+
+    Args:
+        ctx: The command that supplies the key, or None if the key came with the item.
+
+    Returns:
+        False if nothing changed, because the newest key has the same author and generation.
     """
-    # A single INSERT ... SELECT is slower, because SQLite copies the changed pages to a statement journal.
-    row = db.execute("SELECT state, course FROM school_items WHERE item = ?", (item,)).fetchone()
-    if row is not None:
-        state, course_id = row
-        ciphertext = ERASED_CIPHERTEXT if state >= ContentState.DISCARDED else wrapped_key.ciphertext
-        sql = "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?, ?)"
-        db.execute(sql, (item, recipient, wrapped_key.key, ciphertext, course_id))
+    sql = """
+        SELECT i.state, i.course, r.key, r.wrapped_key, r.earlier_keys, r.added_by, r.added_by_key
+        FROM school_items i LEFT JOIN school_item_recipients r ON r.item = i.item AND r.recipient = ?
+        WHERE i.item = ?"""
+    state, course_id, old_key, old_ciphertext, earlier, *old_adder = db.execute(
+        sql, (recipient, item)
+    ).fetchone()
+    adder = [0, 0] if ctx is None else [ctx.author, key_generation_of(db, ctx.author)]
+    if old_key == wrapped_key.key and old_adder == adder:
+        return False
+    ciphertext = wrapped_key.ciphertext
+    if state >= ContentState.DISCARDED:
+        ciphertext = ERASED_CIPHERTEXT
+    elif old_key not in (None, NO_KEYS):
+        earlier = _extend_earlier_keys(db, recipient, earlier, WrappedKey(old_key, old_ciphertext))
+    db.execute(
+        "INSERT OR REPLACE INTO school_item_recipients VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        (item, recipient, wrapped_key.key, ciphertext, course_id, *adder, ctx.index if ctx else 0, earlier),
+    )
+    return True
+
+
+def _extend_earlier_keys(
+    db: Database, recipient: int, earlier: bytes | None, added: WrappedKey
+) -> bytes | None:
+    """Append a key to encoded `EarlierKeys`, and omit those for personal keys that a reset has lost."""
+    keys = decode(EarlierKeys, earlier).keys if earlier else ()
+    sql = "SELECT coalesce(max(first_key), 0) FROM school_people WHERE person = ?"
+    first_key = select_int(db, sql, (recipient,))
+    usable = tuple(each for each in (*keys, added) if each.key >= first_key)
+    return encode(EarlierKeys(usable[:MAX_EARLIER_KEYS])) if usable else None
 
 
 def _advance_state(db: Database, item: int, state: ContentState) -> None:
@@ -359,7 +429,9 @@ def erase_items(db: Database, positions: Sequence[int]) -> None:
         db, "UPDATE school_items SET state = ? WHERE position", positions, ContentState.ERASED
     )
     items = execute_for_entries(db, "SELECT item FROM school_items WHERE position", positions)
-    db.executemany("UPDATE school_item_recipients SET wrapped_key = x'00' WHERE item = ?", items)
+    db.executemany(
+        "UPDATE school_item_recipients SET wrapped_key = x'00', earlier_keys = NULL WHERE item = ?", items
+    )
 
 
 def item_eraser(table: str, **columns: str | bytes) -> EraseFunction:
@@ -399,8 +471,41 @@ class EncryptedRow(Row):
     student_wrapped_key: bytes | None
     staff_group: int | None
     is_erased: bool
+    earlier_student_keys: EarlierKeys | None
 
     @property
     def context_assignment(self) -> int:
         """The assignment ID in the encryption context."""
         return self.assignment
+
+
+def key_candidates(
+    key: int | None, ciphertext: bytes | None, earlier: EarlierKeys | None
+) -> list[WrappedKey]:
+    """Return all of a recipient's keys for an item, given the columns of their row. The newest is first."""
+    if key is None or ciphertext is None:
+        return []
+    return [WrappedKey(key, ciphertext), *(earlier.keys if earlier else ())]
+
+
+class StaffItemKeyRow(Row):
+    """An item's keys for one group, or for its course if ``group`` is None."""
+
+    item: int
+    group: int | None
+    key: int
+    wrapped_key: bytes
+    earlier_keys: EarlierKeys | None
+
+
+@query
+def list_staff_item_keys(db: Database, items: Numbers) -> list[StaffItemKeyRow]:
+    """Return every key that items have for their staff. An `EncryptedRow` carries only one of them."""
+    sql = f"""
+        SELECT item, staff_group AS "group", staff_key AS key, staff_wrapped_key AS wrapped_key,
+            NULL AS earlier_keys
+        FROM school_items WHERE item IN {id_list_sql(items)}
+        UNION ALL SELECT r.item, r.recipient, r.key, r.wrapped_key, r.earlier_keys
+        FROM school_item_recipients r CROSS JOIN school_groups g ON g."group" = r.recipient
+        WHERE r.item IN {id_list_sql(items)}"""
+    return fetch_rows(StaffItemKeyRow, db.execute(sql))

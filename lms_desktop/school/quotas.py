@@ -22,6 +22,17 @@ def add_declared_bytes(db: Database, student: int, size: int) -> None:
         db.execute(sql, (student, size, size))
 
 
+def is_charged_sql(alias: str) -> str:
+    """Return an SQL condition: the row with this alias counts, because its author has not been reset since.
+
+    A reset thus gives back what a stolen key used up. A passphrase change does not, since anyone can make one.
+    """
+    return f"""EXISTS (SELECT 1 FROM school_people payer
+        CROSS JOIN school_principals signer ON signer.number = payer.person AND signer.public NOT NULL
+        CROSS JOIN school_person_keys oldest ON oldest.person = payer.person AND oldest.key = payer.first_key
+        WHERE payer.person = {alias}.author AND oldest.timestamp <= {alias}.timestamp)"""
+
+
 def require_quota(db: Database, student: int, size: int, usage_sql: str, *values: int) -> None:
     """Reject the command unless `size` more bytes fit in one of a student's quotas.
 

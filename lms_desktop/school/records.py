@@ -721,7 +721,7 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
         shared.append((key, policy.is_releasable))
     _check_requirements(db, command, [key for key, _is_released in shared])
     for key, is_released in shared:
-        release_item(db, key.item, key.recipient, key.wrapped_key)
+        release_item(db, key.item, key.recipient, key.wrapped_key, ctx)
         db.execute(
             "UPDATE school_records SET is_released = ?, released_at = coalesce(released_at, ?) "
             "WHERE item = ?",

@@ -61,6 +61,7 @@ from lms_desktop.school.courses.memberships import MembershipPeriod
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import Section, SectionEdit, SectionPublish, SectionRemove
+from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.discussions.keys import HolderKey, TopicKeyCreate, TopicKeyShare
 from lms_desktop.school.discussions.moderation import (
     TopicMute,
@@ -294,6 +295,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     PersonRename: ("administrator",),
     StudentRewrap: STAFF,
     GroupRewrap: STAFF,
+    StudentKeyConfirm: STAFF,
     GuestTokenAdd: ("administrator",),
     AssignmentClose: STAFF,
     DraftSave: STAFF,
@@ -554,6 +556,7 @@ def _build_scenario() -> Scenario:
         RecordDelete(course, (mark,)),
         RecordSeen(mark),
         RewrapRequest((course,)),
+        StudentKeyConfirm(course, classroom.ann, seed("ann sealing")),
         LessonEnd(course, START),
         PileEdit(on_paper, (PageEdit(1, student=classroom.ann),)),
         PileDelete(on_paper, (2,)),

@@ -5,10 +5,18 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from lms_desktop.school import records, revisions, rules
+from lms_desktop.school import encrypted_items, records, revisions, rules
 from lms_desktop.school.attendance import attendance
 from lms_desktop.school.audit import audit, held_changes, rejections
-from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
+from lms_desktop.school.courses import (
+    announcements,
+    assignments,
+    courses,
+    drafts,
+    materials,
+    overrides,
+    student_keys,
+)
 from lms_desktop.school.discussions import keys, listing, topics
 from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
@@ -92,6 +100,9 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (assignments.list_unseen_assignments, (1,)),
     (courses.list_assistants, (1,)),
     (materials.list_material_readers, (1,)),
+    (encrypted_items.list_staff_item_keys, ((1, 2),)),
+    (student_keys.list_trusted_keys, (1, (1, 2))),
+    (rewrap.list_doubtful_items, (1,)),
     (rewrap.list_stale_items, (1, 1)),
     (rewrap.list_items_outside_group, (1, 1, 1)),
     (rewrap.list_grouped_students, (1,)),

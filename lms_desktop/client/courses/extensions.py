@@ -8,7 +8,13 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides
-from lms_desktop.client.encryption import OVERRIDE, OverrideContent, Recipient, encrypt_item
+from lms_desktop.client.encryption import (
+    DEFERRED_RECIPIENT,
+    OVERRIDE,
+    OverrideContent,
+    Recipient,
+    encrypt_item,
+)
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -183,7 +189,8 @@ async def send_overrides(
             number = override.row.override
             content = override.content
         (keys,) = await session.query(get_person_keys, student)
-        recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
+        trusted = await session.decryptor.release_recipient(course, student)
+        recipient = None if trusted == DEFERRED_RECIPIENT else trusted
         contents.append(_build_successor(replace(content, **fields), number, recipient))
         writes.append(
             BatchWrite(
@@ -219,7 +226,7 @@ async def reissue_override(
         with_reasons: If false, omit the extension and exemption reasons.
     """
     if recipient is None and override.content.key:
-        current = await session.decryptor.student_recipient(override.content.student)
+        current = await session.decryptor.student_recipient(override.row.course, override.content.student)
         recipient = current if current.key == override.content.key else None
     content = _build_successor(override.content, override.row.override, recipient)
     if not with_reasons:

@@ -19,6 +19,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (
     CourseSetStaff,
     GroupKeyGeneration,
+    GroupRow,
     KeyGeneration,
     list_groups,
     next_generation_number,
@@ -27,6 +28,7 @@ from lms_desktop.school.courses.key_holders import (
     CourseKeyRow,
     CourseRotateKey,
     StaffAccessRow,
+    list_course_keys,
     list_staff_access,
     list_unsettled_course_keys,
 )
@@ -77,6 +79,17 @@ async def rotate_exposed_keys(session: Session) -> None:
                 except (CannotDecryptError, CommandRejectedError) as error:
                     # A colleague may have been faster.
                     log.info("did not rotate a course key: %s", type(error).__name__)
+
+
+async def is_key_safe(session: Session, course: int) -> bool:
+    """Return whether only a course's staff know its keys, so that content may be copied under them unasked.
+
+    Raises:
+        CannotDecryptError: The user does not hold the course key, or it was forged.
+    """
+    (row,) = await session.query(list_course_keys, course)
+    await session.decryptor.course_key(course, row.generation)
+    return not (row.is_exposed or row.is_provisional)
 
 
 async def list_colleague_approvals(session: Session) -> list[ColleagueApproval]:
@@ -136,14 +149,25 @@ async def load_newest_keys(session: Session, course: int) -> dict[int, NewestKey
     """Return the keys of a course's groups by group ID, and the course's own key under 0.
 
     Raises:
-        CannotDecryptError: The user does not hold the course key, or a key chain is broken.
+        CannotDecryptError: The user does not hold the course key, or its chain is broken.
     """
-    generations = {0: (await get_course(session, course)).generation}
-    generations |= {row.group: row.generation for row in await session.query(list_groups, course)}
-    return {
-        group: NewestKey(generation, await session.decryptor.course_key(course, generation, group or None))
-        for group, generation in generations.items()
-    }
+    generation = (await get_course(session, course)).generation
+    newest = {0: NewestKey(generation, await session.decryptor.course_key(course, generation))}
+    for row in await session.query(list_groups, course):
+        newest[row.group] = NewestKey(row.generation, await load_group_predecessor(session, course, row))
+    return newest
+
+
+async def load_group_predecessor(session: Session, course: int, group: GroupRow) -> EncryptionKey:
+    """Return the key that a group's next generation wraps. The caller must have opened the course key.
+
+    A random key stands in for one that does not open, which would otherwise block every rotation. Instructors
+    still reach the earlier generations through the course key.
+    """
+    try:
+        return await session.decryptor.course_key(course, group.generation, group.group)
+    except CannotDecryptError:
+        return EncryptionKey.generate()
 
 
 async def load_next_number(session: Session, previous: int) -> int:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.courses.key_rotation import load_next_number
+from lms_desktop.client.courses.key_rotation import load_group_predecessor, load_next_number
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
@@ -24,7 +24,6 @@ from lms_desktop.school.courses.courses import (
     GroupRow,
     KeyGeneration,
     list_groups,
-    list_key_generations,
     list_members,
 )
 from lms_desktop.school.courses.key_holders import StaffAccessRow, list_staff_access
@@ -33,8 +32,6 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys, list_people
 from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command
-from lms_desktop.trust.item_encryption import CourseKey
-from lms_desktop.trust.primitives import EncryptionKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +131,7 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
     generation = with_members(generation, people)
     access = await session.query(list_staff_access, course)
     groups = [
-        GroupKeyGeneration(group.group, await _rotate_group_key(session, group, access, generation, previous))
+        GroupKeyGeneration(group.group, await _rotate_group_key(session, group, access, generation, course))
         for group in await session.query(list_groups, course)
     ]
     return await session.send(CourseSetStaff(course, generation, tuple(groups)), label=_("Course staff"))
@@ -223,7 +220,8 @@ async def save_group(
     previous = None
     if group is not None:
         number = await load_next_number(session, group.generation)
-        previous = await session.decryptor.course_key(course, group.generation, group.group)
+        await session.decryptor.course_key(course, parent_key.key)
+        previous = await load_group_predecessor(session, course, group)
 
     def build_command(command_id: CommandRef) -> Command:
         owner = command_id.reference if group is None else group.group
@@ -241,15 +239,13 @@ async def _rotate_group_key(
     group: GroupRow,
     access: Sequence[StaffAccessRow],
     course: KeyGeneration,
-    previous: EncryptionKey,
+    course_id: int,
 ) -> KeyGeneration:
     """Create a group's next key generation, wrapped under the new course key.
 
-    `previous` is the old course key, which unwraps the current group key. Assistants who are deactivated or
-    have joined the course's staff are dropped. Those who were reset stay, without the key.
+    Assistants who are deactivated or have joined the course's staff are dropped.
+    Those who were reset stay, without the key.
     """
-    newest, *_older = await session.query(list_key_generations, group.group)
-    group_key = CourseKey(session.cluster_id, group.group, newest.generation, newest.public)
     holders = {row.person for row in access if row.group == group.group and row.holds_key}
     members = []
     assistants = {}
@@ -262,10 +258,10 @@ async def _rotate_group_key(
     generation = create_key_generation(
         session.cluster_id,
         group.group,
-        await load_next_number(session, newest.generation),
+        await load_next_number(session, group.generation),
         assistants,
         Recipient(course.number, course.public),
-        group_key.unwrap(newest.wrapped_for_parent, previous),
+        await load_group_predecessor(session, course_id, group),
         author=session.keys.signing,
     )
     return with_members(generation, members)

@@ -17,7 +17,7 @@ from lms_desktop.school.discussions.keys import TopicKeyContent, TopicKeyRow
 from lms_desktop.school.discussions.listing import TopicPostRow
 from lms_desktop.school.discussions.posts import TopicPostContent
 from lms_desktop.school.discussions.topics import TopicRow
-from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
+from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey, key_candidates
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key
 from lms_desktop.trust.topic_keys import is_topic_key_signed_by, unwrap_for_class, wrap_for_class
 from lms_desktop.wire import InvalidDataError
@@ -122,14 +122,13 @@ class TopicKeyring:
                 return decryptor.item_key_as_student(row, TopicPostContent.TYPE)
         except CannotDecryptError as error:  # It has yet to be rewrapped after a reset or a change of group.
             failure = error
-        key = await self.open(row.topic_key or 0)
-        if key is None or row.class_key is None:
-            raise failure
         context = encryption_context(row, TopicPostContent.TYPE)
-        try:
-            return unwrap_for_class(row.class_key, key.secret, row.commitment, context)
-        except InvalidDataError as error:
-            raise DamagedPostError from error
+        for wrapped in key_candidates(row.topic_key, row.class_key, row.earlier_class_keys):
+            if key := await self.open(wrapped.key):
+                with suppress(InvalidDataError):
+                    return unwrap_for_class(wrapped.ciphertext, key.secret, row.commitment, context)
+                failure = DamagedPostError()
+        raise failure
 
 
 async def prepare_version(

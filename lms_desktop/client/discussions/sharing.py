@@ -15,6 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from lms_desktop.client.courses.drafts import list_drafts
+from lms_desktop.client.courses.key_rotation import is_key_safe
 from lms_desktop.client.courses.overrides import Overrides, load_overrides
 from lms_desktop.client.discussions.keys import TopicKey, TopicKeyring
 from lms_desktop.client.encryption import Recipient, encrypt_item, encryption_context
@@ -101,7 +102,7 @@ async def _load_readers(session: Session, course: int) -> _CourseReaders:
 async def share_course_topics(session: Session, course: int) -> None:
     """Bring the keys and shared posts of an active course's topics up to date, as one of its instructors.
 
-    Nothing is sent while an earlier run's commands are in the outbox.
+    Nothing is sent while an earlier run's commands are in the outbox, or while the course's keys are exposed.
 
     Raises:
         CannotDecryptError: The user is waiting for the course key.
@@ -121,6 +122,8 @@ async def share_course_topics(session: Session, course: int) -> None:
     keys = await _load_keys_by_topic(session, course)
     topics = await session.query(list_topics, course, person)
     readers = await _load_readers(session, course)
+    if not await is_key_safe(session, course):
+        return
     for number, stable_id, content in drafts:
         with suppress(CommandRejectedError):  # It was deleted meanwhile.
             audience = readers.audience(number, stable_id, content)
@@ -177,7 +180,7 @@ async def _update_topic(
 async def _extend_keys(session: Session, audience: _TopicAudience, keys: Sequence[TopicKeyRow]) -> None:
     keyring = TopicKeyring(session, keys)
     for row in keys:
-        holders = set(row.holders)
+        holders = set(row.holders) - set(row.doubtful_holders)
         missing = {holder: key for holder, key in audience.recipients.items() if holder not in holders}
         if missing and (key := await keyring.open(row.key)):
             await _add_holders(session, key, encryption_context(row, TopicKeyContent.TYPE), missing)

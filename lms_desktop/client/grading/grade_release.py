@@ -27,9 +27,6 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.script_release import find_stray_annotations
 from lms_desktop.client.grading.script_status import count_unassigned_pages
-from lms_desktop.client.release_keys import (
-    member_recipient,
-)
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import N_, _, ngettext
@@ -249,7 +246,9 @@ async def _wrap_grade_keys(
     rows = await session.query(list_assignment_grades, assignment.assignment)
     grades = {row.grade: row for row in rows}
     members = await session.query(list_members, assignment.course, former=True)
-    recipients = {member.person: member_recipient(member) for member in members}
+    recipients = await session.decryptor.release_recipients(
+        assignment.course, [member.person for member in members]
+    )
     arrived = await _find_arrivals(session, assignment.assignment, students)
     wrapped_keys = []
     for student in students:

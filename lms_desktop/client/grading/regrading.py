@@ -23,9 +23,6 @@ from lms_desktop.client.grading.grade_drafts import (
     validate_grade,
 )
 from lms_desktop.client.grading.grading_list import GradingRow, rubric_withhold_reason, would_remove_points
-from lms_desktop.client.release_keys import (
-    release_recipient,
-)
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.grading.grades import (
@@ -95,7 +92,8 @@ async def _send_regrade(
         raise InvalidInputError(
             _("This student has no grade to update."), location=row.name, hint=_("Enter a grade first.")
         )
-    student = await release_recipient(session, row.student)
+    course_id = (await get_assignment(session, assignment)).course
+    student = await session.decryptor.release_recipient(course_id, row.student)
     label = _("Updated grade for {name}").format(name=row.name)
     released = await session.query(list_released_grade_history, assignment, row.student)
     if released and all(grade.grade != replaces for grade in released):

@@ -10,6 +10,9 @@ answers, which are not in the log, are handed over on the same conditions.
 **First sign-ins.** What staff released before a student had any keys is wrapped for their first key in the
 same way, and on the same conditions.
 
+**Doubtful keys.** A key that a colleague added before being reset, deactivated or changing their passphrase
+may be a thief's, and may not open. It is wrapped again.
+
 **Past courses.** A student's work in them is rewrapped only once they have opened it (`request_rewraps`).
 Report cards are always rewrapped.
 
@@ -35,11 +38,12 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from itertools import groupby
 
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import publish_overdue
 from lms_desktop.client.courses.extensions import reissue_override
-from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
+from lms_desktop.client.courses.key_rotation import is_key_safe, rotate_exposed_keys
 from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
 from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.encryption import Recipient
@@ -57,6 +61,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasures, list_last_erasures
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow, get_staff_key, list_courses
+from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.grading import rewrap as school_rewrap
 from lms_desktop.school.grading.rewrap import (
@@ -67,6 +72,7 @@ from lms_desktop.school.grading.rewrap import (
     StaleStudentRow,
     StudentRewrap,
     get_rewrap_usage,
+    list_doubtful_items,
     list_due_past_rewraps,
     list_grouped_students,
     list_items_outside_group,
@@ -131,18 +137,16 @@ async def list_pending_rewraps(session: Session, scope: CourseScope = ALL_COURSE
 class Rewrapper:
     """Rewraps stale keys in the courses that the signed-in user teaches. Call `run` after every change.
 
-    An approval covers one student key and lasts until sign-out. Nothing is sent twice, because the first
-    command may still be uncommitted.
+    Nothing is sent twice, because the first command may still be uncommitted.
     """
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._rewrapped: set[tuple[int, Recipient]] = set()  # (item, recipient)
+        self._rewrapped: set[tuple[int, int, Recipient]] = set()  # (item, its `added_at`, recipient)
         self._rewritten: dict[int, bool] = {}  # Override ID -> whether its rewrite was accepted.
         self._erased: set[int] = set()  # Override IDs.
         self._disclosed: set[int] = set()  # Record IDs.
-        self._approved: set[tuple[int, int, int]] = set()  # (course, student, key)
-        self._autosave_checks: dict[tuple[int, int, int], float] = {}  # When the next is due, likewise.
+        self._autosave_checks: dict[tuple[int, int, int], float] = {}  # (course, student, key) -> when due.
         self._quarantined: dict[int, set[int]] = {}  # Recently reset student -> hashes of their saves.
         self._running = False
         self._needs_rerun = False
@@ -153,13 +157,17 @@ class Rewrapper:
             RewrapApproval(course.row, row)
             for course in await self._list_taught()
             for row, _overrides in await self._find_stale_students(course)
-            if not self._is_approved(course.row.course, row)
+            if not row.is_confirmed
         ]
         return tuple(approvals)
 
     async def approve(self, approval: RewrapApproval) -> None:
         """Confirm that the new key belongs to the student, and rewrap their items for it."""
-        self._approved.add((approval.course.course, approval.student.student, approval.student.key))
+        confirmation = StudentKeyConfirm(
+            approval.course.course, approval.student.student, approval.student.encryption
+        )
+        label = _("Restore access to previous work ({name})").format(name=approval.student.name)
+        await self._session.send(confirmation, label=label)
         await self.run()
 
     async def run(self) -> None:
@@ -244,6 +252,7 @@ class Rewrapper:
         course_id = course.row.course
         await self._session.decryptor.course_key(course_id, course.row.generation)
         await self._rewrap_for_students(course)
+        await self._rewrap_doubtful(course)
         await self._rewrap_for_assistants(course_id, course.overrides)
         await self._share_with_new_groups(course.row)
         if not course.row.archived:  # Each rejection would trigger another attempt.
@@ -310,7 +319,7 @@ class Rewrapper:
                 for override in by_student.get(row.student, ())
                 if override.content.key < row.first_key
             ]
-            if row.items or earlier or await self._find_autosave_keys(course, row):
+            if row.items or row.is_withheld or earlier or await self._find_autosave_keys(course, row):
                 stale.append((row, earlier))
         return stale
 
@@ -327,22 +336,19 @@ class Rewrapper:
     def _postpone_autosave_check(self, course: int, row: StaleStudentRow) -> None:
         self._autosave_checks[course, row.student, row.key] = time.monotonic() + AUTOSAVE_RECHECK_S
 
-    def _is_approved(self, course: int, row: StaleStudentRow) -> bool:
-        return row.is_inviter_trusted or (course, row.student, row.key) in self._approved
-
     async def _rewrap_for_students(self, taught: _TaughtCourse, only: tuple[int, int] | None = None) -> None:
         """Rewrap the work of all approved students, or `only` for one (student ID, key generation)."""
         course = taught.row.course
         for row, stale_overrides in await self._find_stale_students(taught):
-            if only not in (None, (row.student, row.key)) or not self._is_approved(course, row):
+            if only not in (None, (row.student, row.key)) or not row.is_confirmed:
                 continue
-            recipient = await self._session.decryptor.student_recipient(row.student)
+            recipient = await self._session.decryptor.student_recipient(course, row.student)
             if recipient.key != row.key:
                 continue  # The key changed again and is not approved yet; that triggers another run.
             if keys := await self._find_autosave_keys(course, row):
                 address = RecordAddress(course, 0, row.student, 0)
                 save = await prepare_save(self._session, keys, address, None, release=False)
-                if recipient != await self._session.decryptor.student_recipient(row.student):
+                if recipient != await self._session.decryptor.student_recipient(course, row.student):
                     continue  # Likewise: `save` may be for the newer key.
                 with suppress(CommandRejectedError):
                     await self._session.send(save, label=record_label(keys.TYPE))
@@ -352,12 +358,24 @@ class Rewrapper:
             items = await self._session.query(list_stale_items, course, row.student)
             await self._rewrap_items(items, recipient, partial(StudentRewrap, course, row.student), row.name)
 
+    async def _rewrap_doubtful(self, taught: _TaughtCourse) -> None:
+        course = taught.row.course
+        doubtful = await self._session.query(list_doubtful_items, course)
+        for student, rows in groupby(doubtful, lambda row: row.recipient):
+            if taught.only is not None and student not in taught.only:
+                continue
+            recipient = await self._session.decryptor.release_recipient(course, student)
+            items = [row for row in rows if row.student_key == recipient.key]
+            command = partial(StudentRewrap, course, student)
+            await self._rewrap_items(items, recipient, command, taught.row.content.title)
+
     async def _rewrap_for_assistants(self, course: int, override_set: Overrides) -> None:
         """Rewrap each student's items for the newest key of their group."""
         by_student = _overrides_by_student(course, override_set)
-        for row in await self._session.query(list_grouped_students, course):
-            # This raises for a forged group key, which cannot open its predecessor.
-            await self._session.decryptor.course_key(course, row.generation, row.group)
+        students = await self._session.query(list_grouped_students, course)
+        if not students or not await is_key_safe(self._session, course):
+            return
+        for row in students:
             for override in by_student.get(row.student, ()):
                 if override.content.group != row.group:
                     await self._rewrite_override(override)
@@ -368,8 +386,10 @@ class Rewrapper:
                 await self._rewrap_items(items, recipient, command, row.name)
 
     async def _share_with_new_groups(self, course: CourseRow) -> None:
-        for group, recipient in (await group_recipients(self._session, course.course)).items():
-            await self._session.decryptor.course_key(course.course, recipient.key, group)  # As above.
+        recipients = await group_recipients(self._session, course.course)
+        if not recipients or not await is_key_safe(self._session, course.course):
+            return
+        for group, recipient in recipients.items():
             items = await self._session.query(list_records_missing_group, course.course, group)
             command = partial(_build_share, course.course, group)
             await self._rewrap_items(items, recipient, command, course.content.title)
@@ -415,7 +435,7 @@ class Rewrapper:
         name: str,
     ) -> None:
         """Wrap the keys of a student's items for `recipient` and send them in batches."""
-        new = [item for item in items if (item.item, recipient) not in self._rewrapped]
+        new = [item for item in items if (item.item, item.added_at, recipient) not in self._rewrapped]
         for start in range(0, len(new), limits.MAX_REWRAPS_PER_COMMAND):
             batch = new[start : start + limits.MAX_REWRAPS_PER_COMMAND]
             if not await self._fits_budget(batch):
@@ -425,7 +445,7 @@ class Rewrapper:
                 with suppress(CommandRejectedError):
                     label = _("Restore access to previous work ({name})").format(name=name)
                     await self._session.send(command(wrapped_keys), label=label)
-            self._rewrapped |= {(item.item, recipient) for item in batch}
+            self._rewrapped |= {(item.item, item.added_at, recipient) for item in batch}
 
     async def _fits_budget(self, batch: Sequence[StaleItemRow]) -> bool:
         """Return whether the keys of these items, which belong to one course, may be sent now."""

@@ -227,6 +227,6 @@ async def _build_thread(
         QuestionContent(text, ()),
         command_id.context(QUESTION, course, assignment or 0),
         staff=await session.decryptor.staff_recipient(course, student),
-        student=await session.decryptor.student_recipient(student),
+        student=await session.decryptor.student_recipient(course, student),
     )
     return StaffThreadCreate(course, assignment, student, content)

@@ -296,7 +296,9 @@ async def post_reply(
     staff = await session.decryptor.staff_recipient(row.course, row.student)
     own = row.student == session.person.number
     student: Recipient = (
-        session.decryptor.own_recipient() if own else await session.decryptor.student_recipient(row.student)
+        session.decryptor.own_recipient()
+        if own
+        else await session.decryptor.student_recipient(row.course, row.student)
     )
     return await session.send(
         lambda command_id: ThreadPost(

@@ -5,7 +5,6 @@ rewritten. Each replacement is validated before it is sent: one that would be re
 """
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import Any, Final
@@ -36,9 +35,6 @@ from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.records import prepare_save, wrap_for_students
 from lms_desktop.client.recovery.lost_accounts import without_lost_accounts
 from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, load_lost_changes, walk_values
-from lms_desktop.client.release_keys import (
-    release_recipient,
-)
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
@@ -319,9 +315,9 @@ class _Restorer:
         course, assignment, student = await self._locate(command, command_id.author)
         reader = None
         if isinstance(command, GradeCorrect):
-            reader = await release_recipient(self._session, student)
+            reader = await decryptor.release_recipient(course, student)
         elif command.content.student is not None:
-            reader = await decryptor.student_recipient(student)
+            reader = await decryptor.student_recipient(course, student)
         content = encrypt_item(
             plaintext,
             command_id.context(plaintext.TYPE, course, assignment),
@@ -414,7 +410,7 @@ class _Restorer:
         wrapped_keys = []
         for row in rows:
             if row.released is None:
-                reader = await release_recipient(session, row.student)
+                reader = await session.decryptor.release_recipient(row.course, row.student)
                 key = await session.decryptor.item_key_as_staff(row, GRADE)
                 wrapped_key = reader.wrap(key, encryption_context(row, GRADE))
                 wrapped_keys.append(GradeWrappedKey(row.grade, wrapped_key))
@@ -430,11 +426,8 @@ class _Restorer:
     async def _rebuild_override(
         self, course: int, command: Override, content: OverrideContent, command_id: CommandRef
     ) -> Command:
-        reader = None
-        with contextlib.suppress(CannotDecryptError):  # the student has never signed in
-            reader = await self._session.decryptor.student_recipient(content.student)
-        if reader == DEFERRED_RECIPIENT:
-            reader = None
+        recipient = await self._session.decryptor.release_recipient(course, content.student)
+        reader = None if recipient == DEFERRED_RECIPIENT else recipient
         content = replace(content, key=0 if reader is None else reader.key)
         return (await build_override(self._session, course, command.assignment, content, reader))(command_id)
 

@@ -13,13 +13,12 @@ from dataclasses import dataclass
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.copy import fill_course, has_private_content, preview_copy
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.courses.key_rotation import load_newest_keys, rotate_exposed_keys
+from lms_desktop.client.courses.key_rotation import is_key_safe, load_newest_keys, rotate_exposed_keys
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.recovery.lost_changes import load_lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.key_holders import list_staff_access
-from lms_desktop.school.people.people import get_person
+from lms_desktop.school.courses.key_holders import list_key_knowers, list_staff_access
 from lms_desktop.school.rollover.provisioning import (
     CopyStage,
     CourseCopyAdvance,
@@ -87,13 +86,10 @@ async def load_pending_copies(session: Session, course_id: int = 0) -> list[Pend
     for row in await session.query(list_pending_copies, user_id):
         if course_id not in (0, row.course):
             continue
-        readers = await _load_key_holders(session, row.course)
-        if user_id in readers:
-            readers |= {
-                author.person: author.name for author in await session.query(get_person, row.key_author)
-            }
+        if user_id in await _load_key_holders(session, row.course):
+            knowers = await session.query(list_key_knowers, row.course)
             holders = await _load_key_holders(session, row.source)
-            new_readers = tuple(name for person, name in readers.items() if person not in holders)
+            new_readers = tuple(knower.name for knower in knowers if knower.person not in holders)
             pending.append(PendingCopy(row, user_id in holders, tuple(holders.values()), new_readers))
     return pending
 
@@ -171,6 +167,11 @@ async def _copy(
     on_progress: Callable[[str, int, int], None],
 ) -> Failures:
     await session.decryptor.staff_recipient(row.course)  # Raises unless the key has been rotated.
+    if not await is_key_safe(session, row.course):
+        raise CannotDecryptError(
+            _("Nothing was copied, because someone who has left this course still knows its key."),
+            hint=_("Try again. If that fails, ask an administrator to hand over the course."),
+        )
     if includes_private:
         # This raises if someone has forged a key of the old course in order to count as one of its holders.
         await load_newest_keys(session, row.source)

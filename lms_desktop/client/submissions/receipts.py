@@ -208,6 +208,7 @@ async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> Sub
         student_key.ciphertext,
         encrypted.group,
         is_erased=False,
+        earlier_student_keys=None,
     )
     return session.decryptor.decrypt_as_student(row, SubmissionContent)
 

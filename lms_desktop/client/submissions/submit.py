@@ -682,7 +682,7 @@ async def submit_contents(
     blob = b"".join([*(data for _file, data in contents), file_list])
     manifest = await upload_files(session.link, (), key=FileKey(item_key, context), trailer=blob)
     staff = await session.decryptor.staff_recipient(row.course, student)
-    reader = await session.decryptor.student_recipient(student)
+    reader = await session.decryptor.student_recipient(row.course, student)
     command = Submission(
         assignment,
         replaces,

@@ -263,14 +263,15 @@ def _pending_row(session: Session, key: tuple[int, bytes, int], command: TutorEx
         None if student is None else student.key,
         None if student is None else student.ciphertext,
         command.content.group,
-        False,
-        0,
-        session.person.name,
-        command.conversation,
-        command.asked_at,
-        command.machine,
-        AnswerStatus(command.status),
-        0,
+        is_erased=False,
+        earlier_student_keys=None,
+        exchange=0,
+        name=session.person.name,
+        conversation=command.conversation,
+        asked_at=command.asked_at,
+        machine=command.machine,
+        status=AnswerStatus(command.status),
+        position=0,
     )
 
 

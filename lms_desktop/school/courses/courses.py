@@ -488,13 +488,13 @@ def _add_generation(
 
 
 _STAFF = 'SELECT person FROM school_staff WHERE course = ? AND "group" = 0'
-_GROUPS = """
-SELECT * FROM school_groups g WHERE g.course = ? AND (
+IS_GROUP_IN_USE_SQL = """(
     EXISTS (SELECT 1 FROM school_staff s WHERE s.course = g.course AND s."group" = g."group")
-    OR EXISTS (SELECT 1 FROM school_enrolments e WHERE e.course = g.course AND e."group" = g."group"))
-ORDER BY g.title, g."group"
+    OR EXISTS (SELECT 1 FROM school_enrolments e WHERE e.course = g.course AND e."group" = g."group"))"""
+"""An SQL condition: the ``school_groups`` row aliased ``g`` has students or teaching assistants."""
+_GROUPS = f"""
+SELECT * FROM school_groups g WHERE g.course = ? AND {IS_GROUP_IN_USE_SQL} ORDER BY g.title, g."group"
 """
-"""Selects a course's groups that have students or teaching assistants."""
 
 
 @rule(

@@ -1,8 +1,8 @@
 """Who holds the newest key of each course and group, and the rotation of exposed keys.
 
 A *key holder* is a staff member whose working personal keys open the newest generation. A generation is
-*exposed* if it was created by, or is wrapped for, a personal key that has since been revoked, replaced or
-deactivated. Whoever has that personal key can read new work until a key holder rotates the course key.
+*known* to its author and to everyone for whom it was wrapped. It is *exposed* unless all of them are still on
+the staff with the same working personal keys. Whoever knows it can read new work until it is rotated.
 """
 
 from typing import Annotated, Any
@@ -11,9 +11,9 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
     HOLDS_KEY_SQL,
+    IS_GROUP_IN_USE_SQL,
     CourseSetStaff,
     apply_course_set_staff,
-    list_groups,
 )
 from lms_desktop.school.encrypted_items import is_provisional_key, provisional_key_sql
 from lms_desktop.school.outcomes import Outcome
@@ -124,21 +124,45 @@ def list_key_holders(db: Database, course: int) -> tuple[int, ...]:
     return tuple(row.person for row in list_staff_access(db, course) if row.holds_key and not row.group)
 
 
-def _is_exposed(db: Database, owner: int, generation: int) -> bool:
-    return db.execute(_exposures_sql("?1", "?2"), (owner, generation)).fetchone() is not None
+def _knowers_sql(course: str) -> str:
+    """Return SQL that selects who knows the newest key of a course, or of one of its current groups.
 
-
-def _exposures_sql(owner: str, generation: str) -> str:
-    where = f"owner = {owner} AND generation = {generation}"
+    The columns are the key's ``owner``, the ``person``, and the generation of their personal ``key`` then.
+    A deleted group gets no new work, so its key does not count.
+    """
+    newest = f"""(
+        SELECT o.course AS owner, o.generation FROM school_courses o WHERE o.course = {course}
+        UNION ALL SELECT g."group", g.generation FROM school_groups g
+        WHERE g.course = {course} AND {IS_GROUP_IN_USE_SQL})"""
     return f"""
-        SELECT 1 FROM (
-            SELECT person, key FROM school_staff_wrapped_keys WHERE {where}
-            UNION ALL
-            SELECT author, author_key FROM school_key_generations WHERE {where}
-        ) m
-        CROSS JOIN school_people p ON p.person = m.person
-        CROSS JOIN school_principals q ON q.number = m.person
-        WHERE m.key < p.key OR q.public IS NULL OR NOT q.active"""
+        SELECT u.owner, w.person, w.key FROM {newest} u
+        CROSS JOIN school_staff_wrapped_keys w USING (owner, generation)
+        UNION ALL
+        SELECT u.owner, k.author, k.author_key FROM {newest} u
+        CROSS JOIN school_key_generations k USING (owner, generation)"""
+
+
+# A course key's author must be an instructor, because an assistant may not read the other groups' work.
+_IS_EXPOSED = f"""EXISTS (
+    SELECT 1 FROM ({_knowers_sql("c.course")}) m CROSS JOIN school_people p ON p.person = m.person
+    WHERE m.key < p.key OR p.encryption IS NULL OR NOT EXISTS (
+        SELECT 1 FROM school_staff s
+        WHERE s.course = c.course AND s.person = m.person AND s."group" IN (0, m.owner)))"""
+
+
+class KeyKnowerRow(Row):
+    """Someone who generated a key or was given it."""
+
+    person: int
+    name: str
+
+
+@query
+def list_key_knowers(db: Database, course: int) -> list[KeyKnowerRow]:
+    """Return, by name, who could read what is encrypted now for a course or one of its groups."""
+    sql = f"""SELECT p.person, p.name FROM school_people p
+        WHERE p.person IN (SELECT person FROM ({_knowers_sql("?1")})) ORDER BY {NAME_ORDER_SQL}"""
+    return fetch_rows(KeyKnowerRow, db.execute(sql, (course,)))
 
 
 @query
@@ -154,9 +178,7 @@ def list_unsettled_course_keys(db: Database, person: int = 0) -> list[CourseKeyR
     Past courses are included, because they can still get corrections. Unless `person` is 0, only the courses
     that have them on the staff are examined.
     """
-    where = f"""(EXISTS ({_exposures_sql("c.course", "c.generation")})
-        OR EXISTS (SELECT 1 FROM school_groups g
-            WHERE g.course = c.course AND EXISTS ({_exposures_sql('g."group"', "g.generation")}))
+    where = f"""({_IS_EXPOSED}
         OR {provisional_key_sql("c.generation")}
         OR (SELECT min({HOLDS_KEY_SQL}) FROM school_staff s WHERE s.course = c.course) IS NOT 1)"""
     if person:
@@ -166,16 +188,13 @@ def list_unsettled_course_keys(db: Database, person: int = 0) -> list[CourseKeyR
 
 def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
     def key_state(row: dict[str, Any]) -> dict[str, Any]:
-        newest = {group.group: group.generation for group in list_groups(db, row["course"])}
-        newest[row["course"]] = row["generation"]
         return {
-            "is_exposed": any(_is_exposed(db, owner, number) for owner, number in newest.items()),
             "is_provisional": is_provisional_key(db, row["course"], row["generation"]),
             "holders": list_key_holders(db, row["course"]),
         }
 
     sql = f"""
-        SELECT c.course, r.title, c.archived, c.generation
+        SELECT c.course, r.title, c.archived, c.generation, {_IS_EXPOSED} AS is_exposed
         FROM school_courses c JOIN school_revisions r ON r.revision = c.revision
         WHERE {where} ORDER BY r.title, c.course"""
     return fetch_rows(CourseKeyRow, db.execute(sql), key_state)

@@ -15,6 +15,7 @@ import msgspec
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_ever_enrolled, require_instructor
+from lms_desktop.school.courses.student_keys import IS_KEY_TRUSTED_SQL
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -23,6 +24,7 @@ from lms_desktop.school.encrypted_items import (
     WrappedKey,
     add_recipient,
     erase_items,
+    has_sound_key_sql,
     is_live_sql,
     join_item,
     require_new_item,
@@ -81,7 +83,7 @@ class HolderKey(Record):
 
 
 class TopicKeyShare(Command):
-    """Atomically give a topic key to more students or groups (instructors). Existing holders are skipped."""
+    """Atomically give a topic key to more students or groups (instructors)."""
 
     TRAITS = Trait.BOOKKEEPING
 
@@ -183,7 +185,7 @@ def _apply_topic_key_share(db: Database, command: TopicKeyShare, ctx: CommandCon
             insert(
                 db, "school_topic_key_holders", key=command.key, holder=entry.holder, generation=generation
             )
-            add_recipient(db, command.key, entry.holder, entry.wrapped_key)
+        if add_recipient(db, command.key, entry.holder, entry.wrapped_key, ctx):
             added.append(entry.holder)
     return RuleResult((command.key, tuple(added)), Changes.DISCUSSIONS, course=course, audited=False)
 
@@ -195,12 +197,14 @@ class TopicKeyRow(EncryptedRow):
         is_outdated: The key must not be used for new posts, because someone who has lost access may have it,
             or because it was erased.
         holders: The students and groups who have it. Only instructors get this list.
+        doubtful_holders: Those of them whose copy must be wrapped again.
     """
 
     key: int
     signature: bytes
     is_outdated: bool
     holders: tuple[int, ...]
+    doubtful_holders: tuple[int, ...]
 
 
 _CURRENT_GENERATION = """coalesce(
@@ -219,7 +223,8 @@ SELECT t.key, t.signature, ei.course, ei.assignment, ei.author, ei.client_sessio
     NOT {is_live_sql("ei")} OR ei.staff_key < c.generation OR EXISTS (
         SELECT 1 FROM school_topic_key_holders h
         WHERE h.key = t.key AND h.generation IS NOT {_CURRENT_GENERATION}) AS is_outdated,
-    (SELECT json_group_array(h.holder) FROM school_topic_key_holders h WHERE h.key = t.key AND EXISTS (
+    (SELECT json_group_array(json_array(h.holder, {has_sound_key_sql("h.key", "h.holder")}))
+        FROM school_topic_key_holders h WHERE h.key = t.key AND EXISTS (
         SELECT 1 FROM school_staff f WHERE f.course = t.course AND f.person = :reader AND f."group" = 0)
     ) AS holders
 FROM school_topic_keys t {join_item("t.key", ":reader")}
@@ -230,7 +235,9 @@ LEFT JOIN school_item_recipients w ON w.item = t.key AND w.recipient = (
 
 
 def _decode_holders(row: dict[str, Any]) -> dict[str, Any]:
-    return {"holders": msgspec.json.decode(row["holders"], type=tuple[int, ...])}
+    holders = dict(msgspec.json.decode(row["holders"], type=list[tuple[int, int]]))
+    doubtful = tuple(holder for holder, is_sound in holders.items() if not is_sound)
+    return {"holders": tuple(holders), "doubtful_holders": doubtful}
 
 
 @query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.ASSIGNMENT))
@@ -260,7 +267,7 @@ class EligibleStudentRow(Row):
 
 @query
 def list_eligible_students(db: Database, course: int) -> list[EligibleStudentRow]:
-    """Return the students who can be given topic keys: those who are enrolled and have signed in.
+    """Return the students who can be given topic keys: those who are enrolled and have a trusted key.
 
     A student whose passphrase was reset is left out until their earlier topic keys have been rewrapped, which
     may need the approval of the course's staff.
@@ -269,10 +276,11 @@ def list_eligible_students(db: Database, course: int) -> list[EligibleStudentRow
         SELECT e.student, p.key, p.encryption FROM school_enrolments e
         CROSS JOIN school_people p ON p.person = e.student
         CROSS JOIN school_principals q ON q.number = e.student
-        WHERE e.course = ? AND e.active AND q.active AND p.encryption NOT NULL AND NOT EXISTS (
+        WHERE e.course = :course AND e.active AND q.active AND p.encryption NOT NULL
+        AND {IS_KEY_TRUSTED_SQL} AND NOT EXISTS (
             SELECT 1 FROM school_item_recipients w CROSS JOIN school_topic_keys t ON t.key = w.item
             CROSS JOIN school_items i ON i.item = w.item
             WHERE w.recipient = e.student AND w.key < p.first_key AND {is_live_sql("i")}
                 AND t.course = e.course)
         ORDER BY e.student"""
-    return fetch_rows(EligibleStudentRow, db.execute(sql, (course,)))
+    return fetch_rows(EligibleStudentRow, db.execute(sql, {"course": course}))

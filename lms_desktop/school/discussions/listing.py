@@ -20,7 +20,13 @@ from lms_desktop.school.discussions.topics import (
     is_erased_sql,
     is_shared_sql,
 )
-from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EarlierKeys,
+    EncryptedRow,
+    is_doubtful_sql,
+    join_item,
+)
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
@@ -84,6 +90,7 @@ class TopicPostRow(EncryptedRow):
     is_edited_since_report: bool
     topic_key: int | None
     class_key: bytes | None
+    earlier_class_keys: EarlierKeys | None
     page: int = 0
     pages: int = 1
 
@@ -136,7 +143,8 @@ SELECT {ITEM_COLUMNS}, ei.course, ei.assignment, ei.author, ei.client_session, e
     EXISTS (SELECT 1 FROM school_topic_reports t
         WHERE t.post = p.post AND t.is_open AND t.version <> v.version AND {_MODERATES})
         AS is_edited_since_report,
-    c.key AS topic_key, c.wrapped_key AS class_key, 0 AS page, 1 AS pages
+    c.key AS topic_key, c.wrapped_key AS class_key, c.earlier_keys AS earlier_class_keys,
+    0 AS page, 1 AS pages
 FROM json_each(:versions)
 CROSS JOIN school_topic_versions v ON v.version = json_each.value
 CROSS JOIN school_topic_posts p ON p.post = v.post
@@ -178,6 +186,7 @@ def _as_placeholder(row: TopicPostRow) -> TopicPostRow:
         staff_group=None,
         topic_key=None,
         class_key=None,
+        earlier_class_keys=None,
     )
 
 
@@ -247,7 +256,7 @@ def list_posts_by_author(db: Database, assignment: int, reader: int, author: int
 _UNSHARED = f"""CROSS JOIN school_topic_versions v ON v.post = p.post
 LEFT JOIN school_item_recipients c ON c.item = v.version AND c.recipient = {CLASS}
 WHERE NOT p.is_hidden
-    AND CASE WHEN c.key NOT NULL THEN {is_erased_sql("c.key")}
+    AND CASE WHEN c.key NOT NULL THEN {is_erased_sql("c.key")} OR {is_doubtful_sql("c")}
         ELSE v.version = p.latest AND (:held OR NOT {IS_HELD_SQL}) END
     AND NOT {is_erased_sql("v.version")} AND {_MODERATES}"""
 
@@ -259,7 +268,9 @@ def list_unshared_versions(
     """Return the versions of posts that a moderator's app has yet to share with the class.
 
     These are the newest versions that classmates cannot decrypt yet, and versions whose topic key has been
-    erased. With `include_held`, versions that wait for approval or for the topic to be revealed are included.
+    erased, or whose key is doubtful.
+
+    With `include_held`, versions that wait for approval or for the topic to be revealed are included.
     """
     sql = f"SELECT v.version FROM {_POSTS} {_UNSHARED} AND p.assignment = :assignment ORDER BY v.position"
     rows = db.execute(sql, {"assignment": assignment, "reader": reader, "held": include_held})

@@ -308,7 +308,7 @@ def _share_versions(
         if approve or not _is_held(db, entry.version):
             shared.append(entry)
     for entry in shared:
-        add_recipient(db, entry.version, CLASS, entry.class_key)
+        add_recipient(db, entry.version, CLASS, entry.class_key, ctx)
     return RuleResult(
         tuple(entry.version for entry in shared),
         Changes.DISCUSSIONS,

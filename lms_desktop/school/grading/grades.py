@@ -32,7 +32,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
-from lms_desktop.school.quotas import add_declared_bytes, require_quota
+from lms_desktop.school.quotas import add_declared_bytes, is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
@@ -307,7 +307,7 @@ def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContex
         validate_student_wrapped_key(db, student, item.wrapped_key, may_defer=True)
         students.append(student)
     for item, student in zip(command.grades, students, strict=True):
-        release_item(db, item.grade, student, item.wrapped_key)
+        release_item(db, item.grade, student, item.wrapped_key, ctx)
         db.execute("UPDATE school_grades SET released = ? WHERE grade = ?", (ctx.timestamp, item.grade))
         set_current_record(db, assignment.number, student, "released", item.grade)
     return assignment.rule_result(
@@ -385,7 +385,7 @@ def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> 
 def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
     require_written_after_erasure(db, command.student, command.erasure_stamp)
-    sql = "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?"
+    sql = f"SELECT total(size) FROM school_grade_files f WHERE student = ? AND {is_charged_sql('f')}"
     require_quota(db, command.student, command.size, sql)
     file = require_unused_id(db, "school_grade_files", "file", ctx)
     add_declared_bytes(db, command.student, command.size)

@@ -16,17 +16,27 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import reject_keyless_staff, require_staff
 from lms_desktop.school.courses.key_holders import list_key_holders
+from lms_desktop.school.courses.student_keys import (
+    IS_KEY_CONFIRMED_SQL,
+    IS_KEY_TRUSTED_SQL,
+    USED_INVITATION_SQL,
+)
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, add_recipient, is_live_sql
+from lms_desktop.school.encrypted_items import (
+    EncryptedRow,
+    WrappedKey,
+    add_recipient,
+    has_sound_key_sql,
+    is_doubtful_sql,
+    is_live_sql,
+)
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_TYPES, Readers
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
-    RuleViolationError,
     register_tables,
     require,
     require_row,
@@ -65,7 +75,7 @@ class ItemWrappedKey(Record):
 class StudentRewrap(Command):
     """Atomically rewrap item keys for a person's current key after a reset or first sign-in (course staff).
 
-    Items that are already wrapped for that key are unchanged.
+    It is also used to add a key beside a doubtful one.
     """
 
     TRAITS = Trait.BOOKKEEPING
@@ -139,20 +149,19 @@ def _apply_student_rewrap(db: Database, command: StudentRewrap, ctx: CommandCont
     )
     items = tuple(entry.item for entry in command.wrapped_keys)
     require(len(set(items)) == len(items), Outcome.DUPLICATE)
-    rewrapped = []
+    changes = Changes.NOTHING
     for entry in command.wrapped_keys:
         require(entry.wrapped_key.key == row[0], Outcome.WRONG_KEY)
         area, _student, key = _require_item(db, entry.item, command.student, command.course)
-        if key is None:
-            raise RuleViolationError(Outcome.NOT_RELEASED)
-        if key < entry.wrapped_key.key:
-            rewrapped.append((area, entry))
-    changes = Changes.NOTHING
-    for area, entry in rewrapped:
-        add_recipient(db, entry.item, command.student, entry.wrapped_key)
+        require(key is not None, Outcome.NOT_RELEASED)
         changes |= area
+    rewrapped = [
+        entry.item
+        for entry in command.wrapped_keys
+        if add_recipient(db, entry.item, command.student, entry.wrapped_key, ctx)
+    ]
     return RuleResult(
-        (command.course, command.student, tuple(entry.item for _, entry in rewrapped)),
+        (command.course, command.student, tuple(rewrapped)),
         changes,
         course=command.course,
         person=command.student,
@@ -180,11 +189,7 @@ def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext)
         require(student == command.student, Outcome.UNKNOWN_ITEM)
         changes |= area
     for entry in command.wrapped_keys:
-        db.execute(
-            "UPDATE school_items SET staff_group = ?, staff_key = ?, "
-            "staff_wrapped_key = iif(staff_wrapped_key = x'00', x'00', ?) WHERE item = ?",
-            (command.group, entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
-        )
+        add_recipient(db, entry.item, command.group, entry.wrapped_key, ctx)
     return RuleResult(
         (command.course, command.student, command.group, tuple(entry.item for entry in command.wrapped_keys)),
         changes,
@@ -216,11 +221,13 @@ class StaleItemRow(EncryptedRow):
     """An item whose key is wrapped for an outdated recipient key.
 
     ``kind`` is the type in its encryption context. ``ciphertext`` is empty, because only the key is
-    rewrapped.
+    rewrapped. ``added_at`` is the log index at which the recipient was last given a key for it, or 0.
     """
 
     item: int
     kind: str
+    recipient: int
+    added_at: int
 
 
 class StaleStudentRow(Row):
@@ -230,8 +237,8 @@ class StaleStudentRow(Row):
         items: The number of such items.
         key: The generation of their current keys.
         inviter: Who issued the invitation that produced those keys, at the time `invited`.
-        is_inviter_trusted: The inviter is an active administrator or key holder of the course, and has not
-            been reset since.
+        is_confirmed: Earlier work may be rewrapped for those keys. See `courses.student_keys`.
+        is_withheld: They take the course now, and get no new work until their keys are confirmed.
         passphrase_changes: How many generations before `key` the person can still open.
     """
 
@@ -242,7 +249,9 @@ class StaleStudentRow(Row):
     inviter: int
     inviter_name: str
     invited: int
-    is_inviter_trusted: bool
+    is_confirmed: bool
+    is_withheld: bool
+    encryption: bytes
     passphrase_changes: int = 0
 
     @property
@@ -281,21 +290,37 @@ def _stale_sql(course: str, student: str, key: str) -> str:
 def _outside_group_sql(student: str, group: str) -> str:
     """Return a FROM clause: a student's unerased items ``i`` in ``:course`` that `group` cannot read."""
     return f"""FROM school_items i WHERE i.student = {student} AND i.course = :course
-        AND i.staff_group IS NOT {group} AND {is_live_sql("i")}"""
+        AND i.staff_group IS NOT {group} AND NOT {has_sound_key_sql("i.item", group)} AND {is_live_sql("i")}"""
 
 
-_COLUMNS = (
-    "i.item, i.type AS kind, i.course, i.assignment, i.author, i.client_session, i.seq, i.timestamp, "
-    "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.staff_group, "
-    "NULL AS student_key, NULL AS student_wrapped_key, FALSE AS is_erased"
-)
+def _columns_sql(recipient: str) -> str:
+    """Return the columns of a `StaleItemRow` for the item ``i``."""
+    return f"""i.item, i.type AS kind, i.course, i.assignment, i.author, i.client_session, i.seq, i.timestamp,
+        x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.staff_group, FALSE AS is_erased,
+        NULL AS student_key, NULL AS student_wrapped_key, NULL AS earlier_student_keys,
+        {recipient} AS recipient, coalesce((SELECT k.added_at FROM school_item_recipients k
+            WHERE k.item = i.item AND k.recipient = {recipient}), 0) AS added_at"""
+
+
+@query
+def list_doubtful_items(db: Database, course: int) -> list[StaleItemRow]:
+    """Return the items in a course whose key for a student is doubtful, except those that are also stale."""
+    sql = f"""
+        SELECT {_columns_sql("p.person")}, p.key AS student_key FROM school_enrolments e
+        CROSS JOIN school_people p ON p.person = e.student AND p.encryption NOT NULL
+        CROSS JOIN school_item_recipients r
+            ON r.recipient = p.person AND r.item_course = e.course AND r.key >= p.first_key
+        CROSS JOIN school_items i ON i.item = r.item
+        WHERE e.course = ? AND {is_doubtful_sql("r")} AND {is_live_sql("i")}
+        ORDER BY p.person, i.position DESC"""
+    return fetch_rows(StaleItemRow, db.execute(sql, (course,)))
 
 
 @query
 def list_stale_items(db: Database, course: int, student: int) -> list[StaleItemRow]:
     """Return a student's items in a course that are wrapped for one of their old keys, newest first."""
     key = "(SELECT p.first_key FROM school_people p WHERE p.person = :student)"
-    sql = f"SELECT {_COLUMNS}, r.key AS student_key {_stale_sql(':course', ':student', key)}"
+    sql = f"SELECT {_columns_sql(':student')}, r.key AS student_key {_stale_sql(':course', ':student', key)}"
     cursor = db.execute(f"{sql} ORDER BY i.position DESC", {"course": course, "student": student})
     return fetch_rows(StaleItemRow, cursor)
 
@@ -303,7 +328,7 @@ def list_stale_items(db: Database, course: int, student: int) -> list[StaleItemR
 @query
 def list_items_outside_group(db: Database, course: int, student: int, group: int) -> list[StaleItemRow]:
     """Return a student's items in a course that are not wrapped for `group`, newest first."""
-    sql = f"SELECT {_COLUMNS} {_outside_group_sql(':student', ':group')}"
+    sql = f"SELECT {_columns_sql(':group')} {_outside_group_sql(':student', ':group')}"
     cursor = db.execute(
         f"{sql} ORDER BY i.position DESC", {"course": course, "student": student, "group": group}
     )
@@ -315,9 +340,9 @@ def list_records_missing_group(db: Database, course: int, group: int) -> list[St
     """Return the course's records that all teaching assistants may read, but those of `group` cannot yet."""
     types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.ASSISTANTS]
     sql = f"""
-        SELECT {_COLUMNS} FROM school_records d CROSS JOIN school_items i ON i.item = d.item
-        WHERE d.course = ? AND d.type IN (SELECT value FROM json_each(?)) AND {is_live_sql("i")}
-            AND NOT EXISTS (SELECT 1 FROM school_item_recipients r WHERE r.item = i.item AND r.recipient = ?)
+        SELECT {_columns_sql("?3")} FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+        WHERE d.course = ?1 AND d.type IN (SELECT value FROM json_each(?2)) AND {is_live_sql("i")}
+            AND NOT {has_sound_key_sql("i.item", "?3")}
         ORDER BY i.position DESC"""
     return fetch_rows(StaleItemRow, db.execute(sql, (course, msgspec.json.encode(types).decode(), group)))
 
@@ -381,19 +406,17 @@ _KEY_HOLDERS = f"""
 SELECT p.person AS student, p.name, p.key - p.first_key AS passphrase_changes,
     (SELECT count(*) {_stale_sql(":course", "p.person", "p.first_key")}) AS items,
     p.key, v.author AS inviter, a.name AS inviter_name, v.timestamp AS invited,
-    a.encryption NOT NULL AND v.author_key >= a.first_key
-    AND (SELECT active FROM school_principals WHERE number = a.person)
-    AND (a.role = {Role.ADMINISTRATOR:d} OR v.author IN (SELECT value FROM json_each(:holders)))
-        AS is_inviter_trusted
+    p.encryption, {IS_KEY_CONFIRMED_SQL} AS is_confirmed,
+    NOT {IS_KEY_TRUSTED_SQL} AND EXISTS (
+        SELECT 1 FROM school_enrolments e CROSS JOIN school_courses c ON c.course = e.course
+        WHERE e.course = :course AND e.student = p.person AND e.active AND NOT c.archived) AS is_withheld
 FROM (
     SELECT e.student AS person FROM school_enrolments e WHERE e.course = :course
     UNION SELECT value FROM json_each(:holders)
 ) m CROSS JOIN school_people p ON p.person = m.person AND p.encryption NOT NULL
-JOIN school_invitations v ON v.invitation = (
-    SELECT max(i.invitation) FROM school_invitations i
-    WHERE i.person = p.person AND i.state = {InvitationState.USED:d})
+JOIN school_invitations v ON v.invitation = {USED_INVITATION_SQL}
 JOIN school_people a ON a.person = v.author
-WHERE {_may_need_rewrap_sql(":course")} OR p.person IN (SELECT value FROM json_each(:others))
+WHERE {_may_need_rewrap_sql(":course")} OR p.person IN (SELECT value FROM json_each(:others)) OR is_withheld
 ORDER BY p.name, p.person
 """
 
@@ -405,7 +428,8 @@ def list_stale_students(
     """Return current and former students, and key holders, with items wrapped for old keys, sorted by name.
 
     Members listed in `others` are included even without such items, provided that they have keys. So are
-    those who were reinvited after `reset_since`, in Unix ms, unless that was long before the course began.
+    those who were reinvited after `reset_since`, in Unix ms, unless that was long before the course began,
+    and those from whom new work is withheld.
     """
     params = {
         "course": course,
@@ -413,7 +437,11 @@ def list_stale_students(
         "holders": msgspec.json.encode(list_key_holders(db, course)).decode(),
     }
     students = fetch_rows(StaleStudentRow, db.execute(_KEY_HOLDERS, params))
-    return [row for row in students if row.items or row.student in others or row.invited > reset_since]
+    return [
+        row
+        for row in students
+        if row.items or row.is_withheld or row.student in others or row.invited > reset_since
+    ]
 
 
 _PENDING_REWRAPS = f"""

@@ -168,13 +168,12 @@ def list_teaching(db: Database, year: int) -> list[TeachingRow]:
 
 
 class PendingCopyRow(Row):
-    """A course that lacks some of the content of ``source``. ``key_author`` generated its newest key."""
+    """A course that lacks some of the content of ``source``."""
 
     course: int
     title: str
     source: int
     stage: CopyStage
-    key_author: int
     timestamp: int
 
 
@@ -182,11 +181,10 @@ class PendingCopyRow(Row):
 def list_pending_copies(db: Database, person: int) -> list[PendingCopyRow]:
     """Return an instructor's unarchived courses that still wait for content, by title."""
     sql = """
-        SELECT c.course, r.title, c.copy_of AS source, p.stage, g.author AS key_author, c.timestamp
+        SELECT c.course, r.title, c.copy_of AS source, p.stage, c.timestamp
         FROM school_staff s
         CROSS JOIN school_copy_stages p ON p.course = s.course AND p.stage < ?
         CROSS JOIN school_courses c ON c.course = s.course AND NOT c.archived
         CROSS JOIN school_revisions r ON r.revision = c.revision
-        CROSS JOIN school_key_generations g ON g.owner = c.course AND g.generation = c.generation
         WHERE s.person = ? AND s."group" = 0 ORDER BY r.title, c.course"""
     return fetch_rows(PendingCopyRow, db.execute(sql, (CopyStage.COMPLETE, person)))

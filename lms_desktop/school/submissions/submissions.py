@@ -35,7 +35,7 @@ from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.people.people import InvitationAccept
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
-from lms_desktop.school.quotas import require_quota
+from lms_desktop.school.quotas import is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -294,7 +294,8 @@ def _check_submission(
 
 
 def _require_quota(db: Database, student: int, size: int) -> None:
-    sql = f"SELECT coalesce(sum(size), 0) FROM school_submissions s WHERE student = ? AND {ADMITTED_SQL}"
+    sql = f"""SELECT total(size) FROM school_submissions s
+        WHERE student = ? AND {ADMITTED_SQL} AND {is_charged_sql("s")}"""
     require_quota(db, student, size, sql)
 
 

@@ -265,6 +265,7 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         command,
         ctx,
         "exchange",
+        # Readers fetch the ciphertext from the log. An erased item keeps its placeholder.
         command.content if ctx.erased else replace(command.content, ciphertext=b""),
         course=command.course,
         assignment=command.assignment or 0,

@@ -72,7 +72,7 @@ def test_substituted_keys_are_refused(
             with pytest.raises(UntrustedKeyError):
                 await submit_file(phone, assignment, file)
         answer_with({get_person_keys: [replace(own, encryption=key.public)]})
-        assert (await phone.decryptor.student_recipient(me)).public == own.encryption
+        assert (await phone.decryptor.student_recipient(0, me)).public == own.encryption
         assert (await submit_file(phone, assignment, file)).code == 0
 
     asyncio.run(run())

@@ -67,6 +67,7 @@ class Team:
     members: frozenset[str] = frozenset()
     key: Secret = field(default_factory=Secret)
     wrapped_for: frozenset[Credential] = frozenset()
+    by_outsider: bool = False
 
 
 @dataclass
@@ -109,9 +110,12 @@ class Ledger:
         return any(name in team.members and name not in self.holders(team) for team in self.teams(course_id))
 
     def is_exposed(self, course_id: int) -> bool:
-        return any(team.wrapped_for - set(self.working.values()) for team in self.teams(course_id))
+        return any(
+            team.by_outsider or team.wrapped_for - set(self.working.values())
+            for team in self.teams(course_id)
+        )
 
-    def rotate(self, course_id: int, *admitted: str) -> None:
+    def rotate(self, course_id: int, *admitted: str, by_outsider: bool = False) -> None:
         parent = self.kit
         for teams in (self.instructors, self.assistants):
             if course_id not in teams:
@@ -122,7 +126,7 @@ class Ledger:
             key = Secret(opens={team.key})
             for reader in (parent, *recipients):
                 reader.opens.add(key)
-            teams[course_id] = replace(team, key=key, wrapped_for=recipients)
+            teams[course_id] = replace(team, key=key, wrapped_for=recipients, by_outsider=by_outsider)
             parent = key
 
     def rotate_exposed(self, name: str) -> None:

@@ -78,7 +78,7 @@ async def write_message(author: Session, target: Target) -> None:
         QuestionContent("Private", ()),
         command_id.context(QUESTION, target.course_id, 0),
         staff=await author.decryptor.staff_recipient(target.course_id, target.student_id),
-        student=await author.decryptor.student_recipient(target.student_id),
+        student=await author.decryptor.student_recipient(target.course_id, target.student_id),
     )
     thread = StaffThreadCreate(target.course_id, None, target.student_id, content)
     await author.send(thread, label="", command_id=command_id)
@@ -267,7 +267,7 @@ class Simulation:
         for course_id in successors:
             team = ledger.instructors[course_id]
             ledger.instructors[course_id] = replace(team, members=team.members - {name} | {successor})
-            ledger.rotate(course_id, successor)
+            ledger.rotate(course_id, successor, by_outsider=True)
 
     async def back_up(self) -> None:
         folder = self.folder / f"backup{self.restores}"

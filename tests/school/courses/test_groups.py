@@ -12,7 +12,7 @@ from lms_desktop.school.courses.courses import (
     CourseUnenrol,
     GroupKeyGeneration,
 )
-from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.encrypted_items import WrappedKey, list_staff_item_keys
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.grading.grades import GradeDraft, GradeRelease, GradeWrappedKey
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey
@@ -219,5 +219,6 @@ def test_earlier_items_can_be_rewrapped_for_group(school: GroupedClassroom) -> N
     world.accept(school.instructor, make_rewrap(*items))
     assert outside() == set()
     (row,) = submissions.list_submission_versions(world.db, school.assignment, ann)
-    assert (row.staff_group, row.staff_key, row.staff_wrapped_key) == (school.group, 1, b"for the group")
+    keys = {key.group: key.wrapped_key for key in list_staff_item_keys(world.db, (row.submission,))}
+    assert keys == {None: b"staff", school.group: b"for the group"}
     assert row.student_wrapped_key == b"student"

@@ -161,7 +161,7 @@ def test_key_provenance_is_reported_for_additional_students(school: SchoolAfterK
         school.bo,
     ]
     bo = rewrap.list_stale_students(db, course, students)[1]
-    assert (bo.items, bo.key, bo.inviter, bo.is_inviter_trusted) == (0, 1, ADMIN, True)
+    assert (bo.items, bo.key, bo.inviter, bo.is_confirmed) == (0, 1, ADMIN, True)
 
 
 def test_rewrap_works_for_an_unenrolled_student_in_an_archived_course(school: SchoolAfterKeyReset) -> None:
@@ -201,13 +201,13 @@ def reinvite(school: SchoolAfterKeyReset, inviter: int, name: str) -> StaleStude
 def test_inviter_of_the_current_keys_is_reported(school: SchoolAfterKeyReset) -> None:
     world, stranger = school.world, school.other_instructor
     (row,) = rewrap.list_stale_students(world.db, school.course)
-    assert (row.inviter, row.inviter_name, row.is_inviter_trusted) == (ADMIN, "Ada Admin", True)
+    assert (row.inviter, row.inviter_name, row.is_confirmed) == (ADMIN, "Ada Admin", True)
     world.add_course(stranger, school.ann, title="Art")
     row = reinvite(school, stranger, "a stranger's")
     issued = world.now - 60_000
-    assert (row.key, row.inviter, row.invited, row.is_inviter_trusted) == (3, stranger, issued, False)
+    assert (row.key, row.inviter, row.invited, row.is_confirmed) == (3, stranger, issued, False)
     row = reinvite(school, school.instructor, "her teacher's")
-    assert (row.key, row.inviter, row.is_inviter_trusted) == (4, school.instructor, True)
+    assert (row.key, row.inviter, row.is_confirmed) == (4, school.instructor, True)
 
 
 def test_only_current_staff_and_administrators_vouch_for_keys(school: SchoolAfterKeyReset) -> None:
@@ -216,7 +216,7 @@ def test_only_current_staff_and_administrators_vouch_for_keys(school: SchoolAfte
     reinvite(school, school.instructor, "her teacher's")
     world.accept(school.instructor, CourseSetStaff(school.course, make_generation(stranger, number=2)))
     (row,) = rewrap.list_stale_students(world.db, school.course)
-    assert (row.inviter, row.is_inviter_trusted) == (school.instructor, False)
+    assert (row.inviter, row.is_confirmed) == (school.instructor, False)
     world.accept(ADMIN, PersonSetRole(school.instructor, Role.ADMINISTRATOR))
     (row,) = rewrap.list_stale_students(world.db, school.course)
-    assert row.is_inviter_trusted
+    assert row.is_confirmed

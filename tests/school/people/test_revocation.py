@@ -176,10 +176,10 @@ def test_inviter_who_was_reset_is_not_trusted(classroom: Classroom) -> None:
     world.add_person("second", Role.ADMINISTRATOR)
     world.add_thread(classroom.ann, classroom.course)
     reset_person_keys(world, classroom.ann, "thief")
-    assert list_stale_students(world.db, classroom.course)[0].is_inviter_trusted
+    assert list_stale_students(world.db, classroom.course)[0].is_confirmed
     reset_person_keys(world, ADMIN, "owner")
     world.accept(classroom.ann, world.make_passphrase_change(classroom.ann, "changed"))
-    assert not list_stale_students(world.db, classroom.course)[0].is_inviter_trusted
+    assert not list_stale_students(world.db, classroom.course)[0].is_confirmed
 
 
 @pytest.mark.parametrize("action", ["group", "release", "share", "student rewrap", "group rewrap"])
@@ -214,7 +214,7 @@ def test_inviter_without_the_key_is_not_trusted(classroom: Classroom) -> None:
     invitation, _replaced = world.apply(colleague, reset(classroom.ann)).result.effects
     assert isinstance(invitation, int)
     world.accept(invitation, world.make_acceptance(classroom.ann, "accomplice"))
-    assert not list_stale_students(world.db, classroom.course)[0].is_inviter_trusted
+    assert not list_stale_students(world.db, classroom.course)[0].is_confirmed
 
 
 def test_abandoned_exam_does_not_block_resets_for_ever(classroom: Classroom) -> None:

@@ -101,6 +101,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, S
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
@@ -670,6 +671,9 @@ class Story:
             self.staff, course=self.course, group=None, title="Lab", students=[yusuf], assistants=[assistant]
         )
         await self.yusuf.send(RewrapRequest((self.course,)), label="")
+        await self.staff.send(
+            StudentKeyConfirm(self.course, yusuf, self.yusuf.keys.encryption.public), label=""
+        )
         rewrapper = Rewrapper(self.staff)
         for approval in await rewrapper.pending_approvals():
             await rewrapper.approve(approval)
