@@ -608,7 +608,7 @@ class Decryptor:
             return error
 
     def _unwrap_any(self, candidates: Sequence[_Candidate], row: EncryptedRow, kind: str) -> bytes:
-        """Return the first item key that matches the row's commitment, or raise the last candidate's error."""
+        """Return the first item key that matches the commitment, or raise the last candidate's error."""
         for wrapped_key, key in candidates[:-1]:
             with contextlib.suppress(CannotDecryptError):
                 return self._unwrap_item_key(wrapped_key, key, row, kind)

@@ -5,9 +5,9 @@ to know no other table. The course staff can read every item. ``school_item_reci
 people, groups (their teaching assistants) or `EVERYONE`. An item's ``student`` is whom it is about, or 0.
 
 Nodes cannot check a wrapped key, so a new one must not destroy an earlier one. The author's key for the staff
-never changes, and a recipient's earlier keys stay beside the newest. Apps use whichever key matches the item's
-commitment. A key is *doubtful* if someone added it to an existing item with personal keys that no longer work,
-and so may have been stolen. Staff apps wrap such keys again.
+never changes, and a recipient's earlier keys stay beside the newest. Apps use whichever key matches the
+item's commitment. A key is *doubtful* if someone added it to an existing item with personal keys that no
+longer work, and so may have been stolen. Staff apps wrap such keys again.
 """
 
 from collections.abc import Sequence

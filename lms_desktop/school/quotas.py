@@ -25,7 +25,7 @@ def add_declared_bytes(db: Database, student: int, size: int) -> None:
 def is_charged_sql(alias: str) -> str:
     """Return an SQL condition: the row with this alias counts, because its author has not been reset since.
 
-    A reset thus gives back what a stolen key used up. A passphrase change does not, since anyone can make one.
+    A reset thus gives back what a stolen key used up. A passphrase change does not: anyone can make one.
     """
     return f"""EXISTS (SELECT 1 FROM school_people payer
         CROSS JOIN school_principals signer ON signer.number = payer.person AND signer.public NOT NULL

@@ -52,7 +52,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.quotas import add_declared_bytes, require_quota
+from lms_desktop.school.quotas import add_declared_bytes, is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     CommandContext,
@@ -569,13 +569,13 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
         slots = select_int(db, sql, (command.type, *command.address[:3]))
         require(slots < policy.max_slots, Outcome.TOO_MANY_RECORDS)
     if command.blob is not None and command.student is not None:
-        sql = "SELECT total(size) FROM school_items WHERE student = ?"
+        sql = f"SELECT total(size) FROM school_items i WHERE student = ? AND {is_charged_sql('i')}"
         require_quota(db, command.student, command.blob.size, sql)
     if command.linked_bytes:  # A separate total, so that workspaces cannot block quiz answers or feedback.
         pruned = earlier[-1].item if len(earlier) >= policy.versions else 0
-        sql = """
+        sql = f"""
             SELECT total(d.linked_bytes) FROM school_items i CROSS JOIN school_records d ON d.item = i.item
-            WHERE i.student = ? AND i.item <> ?"""
+            WHERE i.student = ? AND i.item <> ? AND {is_charged_sql("i")}"""
         require_quota(db, command.address.student, command.linked_bytes, sql, pruned)
 
 

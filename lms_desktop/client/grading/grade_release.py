@@ -3,7 +3,7 @@
 `preview_release` decides which grades are ready, and gives a reason for each one that is withheld. After
 staff have reviewed the preview, `release_grades` encrypts each grade's key to its student's public key. The
 grade itself is not rewritten, so the student reads exactly the draft that was previewed. A student who
-has never signed in gets the key later (`client.release_keys`).
+has never signed in gets the key later (`client.grading.rewrap`).
 """
 
 import dataclasses

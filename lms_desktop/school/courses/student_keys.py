@@ -5,9 +5,9 @@ therefore *confirmed* for a course only if an administrator or one of the course
 invitation or sent `StudentKeyConfirm`, and has not been reset or deactivated since. Earlier work is rewrapped
 only for a confirmed key.
 
-New work needs a *trusted* key. That is a confirmed key, or a student's first key if the office or the course's
-staff of any time invited her. Otherwise an administrator's departure would hold back every student's grades.
-A passphrase change affects neither property.
+New work needs a *trusted* key. That is a confirmed key, or a student's first key if the office or the
+course's current or former staff invited her. Otherwise an administrator's departure would hold back every
+student's grades. A passphrase change affects neither property.
 """
 
 from typing import Final
@@ -92,7 +92,8 @@ IS_KEY_TRUSTED_SQL: Final = f"""(p.first_key = 1 AND EXISTS (
     SELECT 1 FROM school_invitations x CROSS JOIN school_people b ON b.person = x.author
     WHERE x.invitation = {USED_INVITATION_SQL} AND (b.role = {Role.ADMINISTRATOR:d}
         OR x.invitation = (SELECT min(i.invitation) FROM school_invitations i WHERE i.person = p.person)
-        OR EXISTS (SELECT 1 FROM school_staff_wrapped_keys w WHERE w.owner = :course AND w.person = b.person)))
+        OR EXISTS (SELECT 1 FROM school_staff_wrapped_keys w
+            WHERE w.owner = :course AND w.person = b.person)))
     OR {IS_KEY_CONFIRMED_SQL})"""
 """An SQL condition: the course ``:course`` may encrypt new work for the key of person ``p``."""
 

@@ -290,7 +290,8 @@ def _stale_sql(course: str, student: str, key: str) -> str:
 def _outside_group_sql(student: str, group: str) -> str:
     """Return a FROM clause: a student's unerased items ``i`` in ``:course`` that `group` cannot read."""
     return f"""FROM school_items i WHERE i.student = {student} AND i.course = :course
-        AND i.staff_group IS NOT {group} AND NOT {has_sound_key_sql("i.item", group)} AND {is_live_sql("i")}"""
+        AND i.staff_group IS NOT {group} AND NOT {has_sound_key_sql("i.item", group)}
+        AND {is_live_sql("i")}"""
 
 
 def _columns_sql(recipient: str) -> str:

@@ -36,7 +36,9 @@ def test_notice_handles_many_or_no_instructors() -> None:
 )
 def test_staff_restore_access_from_dashboard(open_app, username: str, name: str, load_overview) -> None:
     actor = open_app(name).sign_in(username)
-    student = StaleStudentRow(8, "Mia <b>Berg</b>", 1, 2, 7, "Nora Lind", 1_700_000_000_000, False)
+    student = StaleStudentRow(
+        8, "Mia <b>Berg</b>", 1, 2, 7, "Nora Lind", 1_700_000_000_000, False, True, bytes(32)
+    )
     biology = Course("Biology", "", "")
     pending = tuple(
         RewrapApproval(CourseRow(course, course, biology, False, 1, True, False, False, 1, 0, 0), student)
