@@ -167,7 +167,8 @@ class Rewrapper:
             approval.course.course, approval.student.student, approval.student.encryption
         )
         label = _("Restore access to previous work ({name})").format(name=approval.student.name)
-        await self._session.send(confirmation, label=label)
+        with suppress(CommandRejectedError):  # If the key has changed again, the user is asked again.
+            await self._session.send(confirmation, label=label)
         await self.run()
 
     async def run(self) -> None:
