@@ -17,9 +17,11 @@ from hypothesis import HealthCheck, settings
 
 from lms_desktop.sandbox import process as sandbox_process
 from lms_desktop.system import subprocesses
+from lms_desktop.system.drives import SIMULATED_DRIVES_VARIABLE
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 from lms_desktop.views import load_qt
+from tests.support.drives import SHARED_MEMORY, STICK_PREFIX
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
 from tests.support.templates import Templates
@@ -31,6 +33,7 @@ load_qt()
 for _variable in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
     os.environ.setdefault(_variable, "1")  # idle BLAS threads spin and starve the other test workers
 os.environ["LMS_DESKTOP_LIBREOFFICE"] = "none"  # results must not depend on whether it is installed
+os.environ[SIMULATED_DRIVES_VARIABLE] = str(SHARED_MEMORY / STICK_PREFIX)
 os.environ.setdefault("LMS_DESKTOP_ENCODER", "onnx")  # the same backend whether or not torch is installed
 os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests assert on English text
 signal.signal(signal.SIGINT, signal.default_int_handler)  # background jobs inherit SIG_IGN

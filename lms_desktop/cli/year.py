@@ -58,7 +58,9 @@ def main(arguments: Sequence[str]) -> int:
         command.add_argument("name", metavar="YEAR", help=_("the name of the year, such as 2026-27"))
     archive.add_argument("folders", nargs=2, type=Path, metavar="DRIVE", help=_("where to write a copy"))
     archive.add_argument(
-        "--free", action="store_true", help=_("then remove the verified files from every computer")
+        "--free",
+        action="store_true",
+        help=_("then remove the verified files from every computer, after at least 30 days"),
     )
     attach.add_argument("folder", type=Path, metavar="DRIVE", help=_("a drive that has the year archive"))
     return run_signed_in(parse_arguments(parser, arguments))
@@ -68,7 +70,9 @@ async def _archive(session: Session, options: argparse.Namespace) -> CommandRepo
     year_id = await _find_year(session, options.name)
     copies = await year_archives.write_year_archive(session, year_id, options.folders, _show_step)
     freed = await year_archives.free_year_files(session, copies) if options.free else 0
-    summary = _("New files verified on both drives: {verified}. Removed from the computers: {freed}.")
+    summary = _(
+        "New files verified on both drives: {verified}. To be removed after at least 30 days: {freed}."
+    )
     return _report_files(summary, copies.problems, verified=len(copies.files), freed=freed)
 
 

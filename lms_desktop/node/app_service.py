@@ -6,7 +6,7 @@ from functools import partial
 from itertools import chain, repeat
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.automatic_eraser import AutomaticEraser
+from lms_desktop.node.automatic_eraser import AutomaticEraser, submit_as_machine
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
@@ -36,12 +36,14 @@ from lms_desktop.node.scheduled_publisher import ScheduledPublisher
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.tutoring.service import TutorService
+from lms_desktop.node.wait_counter import WaitCounter
 from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.waits import WaitCancel, WaitWitness
 from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree, archive_year_name
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest, manifest_hash
@@ -96,7 +98,10 @@ class AppService:
         self.proposals = ProposalRouter(host)
         self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
         self._was_storage_node = policy.is_storage_node()
-        self._cache = cache = BlobCache(store, host.transport, policy)
+        self._waits = waits = WaitCounter(
+            me.folder, db, host.machine, host.clock, policy, partial(self._witness, me)
+        )
+        self._cache = cache = BlobCache(store, host.transport, policy, waits.keeps_all_files)
         self.reconciler = BlobReconciler(
             store, swarm, partial(policy.required, cache.wanted), policy.gc_roots, online
         )
@@ -104,7 +109,10 @@ class AppService:
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
-        self._sweeper = FreedFileSweeper(db, store, policy, self._exempt_from_sweep, self._rescan_blobs)
+        self._sweeper = FreedFileSweeper(
+            db, store, policy, self._exempt_from_sweep, self._rescan_blobs, waits.may_delete_freed
+        )
+        waits.on_freed.append(partial(self._sweeper.on_list_changed, has_grown=False))
         self._handoff = HintedHandoff(
             host, swarm, outbox, self.proposals, replicator, self._publish_item, self._purge_cleaner.discard
         )
@@ -131,12 +139,14 @@ class AppService:
         self._handoff.start()
         self.latest_values.start()
         self._purge_cleaner.start()
+        self._waits.start()
         self._sweeper.start()
         self._receipt_claimer.start()
 
     async def close(self) -> None:
         """Stop all components. Pending work resumes at the next boot."""
         await self._queries.close()
+        await self._waits.close()
         await self._sweeper.close()
         await self._orphans.close()
         await self._receipt_claimer.close()
@@ -339,8 +349,17 @@ class AppService:
             self._was_storage_node = not self._was_storage_node
             self.reconciler.rescan()
             self.latest_values.tick()  # A new storage node votes only once it has copied them.
+        if changes & (Changes.SCHOOL | Changes.MACHINES):
+            self._waits.wake()
         if changes & _BLOB_CHANGES:
             self.reconciler.wake()
+
+    def _witness(self, me: LocalMachine, command: WaitWitness) -> None:
+        if not self._has_pending(WaitCancel.KIND):
+            submit_as_machine(self.proposals, me, self._host.machine, command)
+
+    def _has_pending(self, kind: int) -> bool:
+        return any(item.is_pending and item.envelope.kind == kind for item in self._outbox.items.values())
 
     def _rescan_blobs(self) -> None:
         self.reconciler.rescan()
@@ -348,8 +367,7 @@ class AppService:
 
     def _exempt_from_sweep(self) -> set[bytes] | None:
         """Return the blobs to keep even if they are freed, or None if no freed file may be deleted yet."""
-        items = self._outbox.items.values()
-        if any(item.is_pending and item.envelope.kind == YearFilesAttach.KIND for item in items):
+        if self._has_pending(YearFilesAttach.KIND):
             return None
         # After a disaster recovery, the outbox sends delivered work again. Only a storage node can get the
         # files back from the archive.

@@ -15,6 +15,7 @@ from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.home_access.devices import ended_grant_entries
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.people.erasures import scheduled_erasures
+from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
 from lms_desktop.trust.primitives import random_bytes
 
@@ -72,10 +73,13 @@ class AutomaticEraser:
         return ended_grant_entries(ledger.db, ledger.timestamp if is_steady else 0)
 
     def _purge(self, entries: Sequence[int], reason: str) -> None:
-        me = self._me
         for start in range(0, len(entries), MAX_PURGE_ENTRIES):
             purge = Purge(tuple(entries[start : start + MAX_PURGE_ENTRIES]), reason)
-            client_session = random_bytes(CLIENT_SESSION_BYTES)
-            envelope = Envelope(self._host.machine, client_session, 0, purge.KIND, purge.body())
-            signed = envelope.sign(me.cluster.cluster_id, me.identity.signing)
-            self._proposals.submit([(signed, encode_payload(signed.raw, []))])
+            submit_as_machine(self._proposals, self._me, self._host.machine, purge)
+
+
+def submit_as_machine(proposals: ProposalRouter, me: LocalMachine, machine: int, command: Command) -> None:
+    """Sign a command with this machine's key and send it to the leader, without a guarantee of delivery."""
+    envelope = Envelope(machine, random_bytes(CLIENT_SESSION_BYTES), 0, command.KIND, command.body())
+    signed = envelope.sign(me.cluster.cluster_id, me.identity.signing)
+    proposals.submit([(signed, encode_payload(signed.raw, []))])

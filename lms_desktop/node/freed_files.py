@@ -54,6 +54,7 @@ class FreedFileSweeper:
     Args:
         undelivered: Returns the blobs that this machine may still have to send, or None if not known yet.
         rescan: Tells the reconciler that the required blobs have changed.
+        has_waited: Returns whether this machine itself has counted the waiting periods. See `WaitCounter`.
     """
 
     def __init__(
@@ -63,12 +64,14 @@ class FreedFileSweeper:
         policy: SweepPolicy,
         undelivered: Callable[[], set[bytes] | None],
         rescan: Callable[[], None],
+        has_waited: Callable[[], bool],
     ) -> None:
         self._db = db
         self._store = store
         self._policy = policy
         self._undelivered = undelivered
         self._rescan = rescan
+        self._has_waited = has_waited
         self._spared: set[bytes] = set()
         self._deleting = asyncio.Lock()
         self._list_changed = asyncio.Event()
@@ -119,7 +122,7 @@ class FreedFileSweeper:
         if not self._policy.is_settled() or (undelivered := self._undelivered()) is None:
             return False
         files = await self._without_needed(await self._list_freed() - undelivered)
-        if not files:
+        if not files or not self._has_waited():  # Checked last, because another wait may just have ended.
             return True
         referenced = self._policy.referenced()
         if referenced is None:

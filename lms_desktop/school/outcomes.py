@@ -143,7 +143,6 @@ class Outcome(IntEnum):
     YEAR_NOT_FINISHED = 820
     YEAR_HAS_ARCHIVE = 821
     WAIT_OVER = 900
-    TERM_NOT_BEGUN = 901
     TERM_ENDED = 902
 
     # The ledger itself.
@@ -470,7 +469,6 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.YEAR_HAS_ARCHIVE: N_("This school year cannot be deleted, because it has a year archive."),
     Outcome.WAIT_OVER: N_("This waiting period has already ended or been cancelled."),
-    Outcome.TERM_NOT_BEGUN: N_("This term has not begun, so it cannot be closed yet."),
     Outcome.TERM_ENDED: N_("This term has ended, so it cannot be reopened. Correct its grades instead."),
     Outcome.YEARS_OVERLAP: N_("Two school years would overlap. A year must end before the next one starts."),
     Outcome.WRONG_YEAR: N_("This class belongs to another school year. Choose a class of the course's year."),

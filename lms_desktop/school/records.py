@@ -434,7 +434,7 @@ def linked_blob_sizes(db: Database, after: int) -> list[tuple[list[bytes], int, 
     sql = f"""
         SELECT l.manifest, l.position, d.linked_bytes FROM school_linked_blobs l
         CROSS JOIN school_items i ON i.position = l.position CROSS JOIN school_records d ON d.item = i.item
-        WHERE l.position > ? AND {archive_year_sql("l.manifest")} IS NULL"""
+        WHERE l.position > ? AND {archive_year_sql("l.manifest", "i.course", "l.position")} IS NULL"""
     versions: dict[int, tuple[list[bytes], int, int]] = {}
     for manifest, position, size in db.execute(sql, (after,)):
         versions.setdefault(position, ([], position, size))[0].append(manifest)

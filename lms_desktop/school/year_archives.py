@@ -3,17 +3,37 @@
 An administrator's app names each file that it has read back from two drives. A file that arrived later, or
 could not be copied, is never on the list. The rules do not check what a file is used for, because manifest
 hashes are erasable and a rule must not depend on them. Each node checks that itself before it deletes a file.
+
+A *listing* is one `YearFilesFree`. It has no effect until its waiting period has ended (ADR 0090). It then
+counts only for earlier uses of its files, in the courses that had ended with its year when the wait started.
 """
 
 from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import require_administrator
-from lms_desktop.school.queries import Row, query
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, require_row, rule
+from lms_desktop.school.people.people import Role, require_administrator, role_of
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+)
 from lms_desktop.school.schema import Command, Database, Number, length_range
-from lms_desktop.school.years import is_year_finished
+from lms_desktop.school.waits import (
+    WaitKind,
+    WaitRow,
+    WaitState,
+    ended_waits,
+    register_wait_kind,
+    running_wait,
+    start_wait,
+)
+from lms_desktop.school.years import is_year_finished, last_year_sql
 
 FINGERPRINT_BYTES: Final = 12
 """Among ten million files, the probability that any two share a fingerprint is below 1e-15."""
@@ -25,7 +45,10 @@ Fingerprints = Annotated[
 
 
 class YearFilesFree(Command):
-    """Declare that two copies of a finished year's archive contain these files (administrators)."""
+    """Declare that two copies of a finished year's archive contain these files (administrators).
+
+    It starts the year's waiting period again, so that no file can be added on the last day.
+    """
 
     year: Number
     files: Fingerprints
@@ -40,8 +63,19 @@ class YearFilesAttach(Command):
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_freed_files (
-    fingerprint BLOB PRIMARY KEY,
-    year INTEGER NOT NULL
+    fingerprint BLOB NOT NULL,
+    listing INTEGER NOT NULL,
+    PRIMARY KEY (fingerprint, listing)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_file_listings (
+    listing INTEGER PRIMARY KEY,
+    year INTEGER NOT NULL,
+    wait INTEGER NOT NULL
+);
+CREATE TABLE IF NOT EXISTS school_listed_courses (
+    wait INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    PRIMARY KEY (wait, course)
 ) WITHOUT ROWID;
 """)
 
@@ -51,18 +85,25 @@ def file_fingerprint(manifest: bytes) -> bytes:
     return manifest[:FINGERPRINT_BYTES]
 
 
-def archive_year_sql(manifest: str) -> str:
-    """Return an SQL expression: the year whose archive has a freed file, or NULL if the file is not freed.
+def _ended_listings_sql(manifest: str) -> str:
+    return f"""school_freed_files ff CROSS JOIN school_file_listings fl ON fl.listing = ff.listing
+        CROSS JOIN school_waits fw ON fw.wait = fl.wait AND fw.state = {WaitState.ENDED:d}
+        WHERE ff.fingerprint = substr({manifest}, 1, {FINGERPRINT_BYTES})"""
 
-    `manifest` is a parameter or a column.
+
+def archive_year_sql(manifest: str, course: str, position: str) -> str:
+    """Return an SQL expression: the year whose archive has a file, or NULL if this use of it is not freed.
+
+    The arguments are named parameters or qualified columns. `position` is the log index of the use.
     """
-    fingerprint = f"substr({manifest}, 1, {FINGERPRINT_BYTES})"
-    return f"(SELECT year FROM school_freed_files WHERE fingerprint = {fingerprint})"
+    return f"""(SELECT fl.year FROM {_ended_listings_sql(manifest)} AND fl.listing > {position} AND EXISTS (
+        SELECT 1 FROM school_listed_courses fc WHERE fc.wait = fl.wait AND fc.course = {course}))"""
 
 
 def archive_year_name(db: Database, manifest: bytes) -> str | None:
-    """Return the name of the year whose archive has a freed file, or None if the file is not freed."""
-    sql = f"SELECT name FROM school_years WHERE id = {archive_year_sql('?')}"
+    """Return the name of the year that last listed a file, or None unless it `is_freed`."""
+    sql = f"""SELECT name FROM school_years
+        WHERE id = (SELECT fl.year FROM {_ended_listings_sql("?")} ORDER BY ff.listing DESC)"""
     row = db.execute(sql, (manifest,)).fetchone()
     return None if row is None else row[0]
 
@@ -74,20 +115,30 @@ class ArchiveYearRow(Row):
 
 
 @query
-def get_archive_year(db: Database, manifest: bytes) -> list[ArchiveYearRow]:
-    """Return the year whose archive has a freed file, or no rows if the file is not freed."""
-    name = archive_year_name(db, manifest)
-    return [] if name is None else [ArchiveYearRow(name)]
+def get_archive_year(db: Database, item: int) -> list[ArchiveYearRow]:
+    """Return the year whose archive has the file of an item, or no rows if the file is not freed."""
+    sql = f"""SELECT y.name FROM school_items i CROSS JOIN school_years y
+        WHERE i.item = ? AND y.id = {archive_year_sql("i.manifest", "i.course", "i.position")}"""
+    return fetch_rows(ArchiveYearRow, db.execute(sql, (item,)))
 
 
 def is_freed(db: Database, manifest: bytes) -> bool:
-    """Return whether computers may delete the file with this manifest hash, because it is in an archive."""
+    """Return whether a listing whose wait has ended names this manifest hash.
+
+    The listing may not count for every use. Check `iter_needed_files` before deleting or omitting the file.
+    """
     return archive_year_name(db, manifest) is not None
 
 
 def has_freed_files(db: Database) -> bool:
-    """Return whether any file is freed."""
-    return db.execute("SELECT 1 FROM school_freed_files LIMIT 1").fetchone() is not None
+    """Return whether files have ever been freed."""
+    return bool(ended_waits(db, WaitKind.FREE))
+
+
+def has_listed_files(db: Database, year_id: int) -> bool:
+    """Return whether any of a year's files are freed, or are waiting to be."""
+    sql = "SELECT 1 FROM school_file_listings CROSS JOIN school_freed_files USING (listing) WHERE year = ?"
+    return db.execute(sql, (year_id,)).fetchone() is not None
 
 
 def _require_year_name(db: Database, year_id: int) -> str:
@@ -99,15 +150,37 @@ def _require_year_name(db: Database, year_id: int) -> str:
     YearFilesFree,
     820,
     N_("{who} tried to move files to a year archive."),
-    N_("{who} moved files to the year archive {subject}."),
+    N_("{who} started the waiting period for freeing files of {subject}."),
 )
 def _apply_year_files_free(db: Database, command: YearFilesFree, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     name = _require_year_name(db, command.year)
     require(is_year_finished(db, command.year), Outcome.YEAR_NOT_FINISHED)
-    rows = [(fingerprint, command.year) for fingerprint in command.files]
+    if earlier := running_wait(db, WaitKind.FREE, command.year):
+        db.execute("UPDATE school_file_listings SET wait = ? WHERE wait = ?", (ctx.index, earlier.wait))
+    wait_id = start_wait(db, WaitKind.FREE, command.year, ctx)
+    insert(db, "school_file_listings", listing=ctx.index, year=command.year, wait=wait_id)
+    sql = f"""INSERT INTO school_listed_courses SELECT ?, c.course FROM school_courses c
+        WHERE c.archived AND {last_year_sql("c.course")} = ?"""
+    db.execute(sql, (wait_id, command.year))
+    rows = [(fingerprint, ctx.index) for fingerprint in command.files]
     db.executemany("INSERT OR IGNORE INTO school_freed_files VALUES (?, ?)", rows)
     return RuleResult((command.year, len(rows)), Changes.SCHOOL, subject=name)
+
+
+def _delete_listings(db: Database, wait: WaitRow) -> None:
+    db.execute("DELETE FROM school_listed_courses WHERE wait = ?", (wait.wait,))
+    sql = "DELETE FROM school_file_listings WHERE wait = ? RETURNING listing"
+    listings = [listing for (listing,) in db.execute(sql, (wait.wait,))]
+    if listings:
+        db.execute(f"DELETE FROM school_freed_files WHERE listing IN {id_list_sql(listings)}")
+
+
+def _may_cancel(db: Database, wait: WaitRow, person: int) -> bool:
+    return role_of(db, person) is Role.ADMINISTRATOR
+
+
+register_wait_kind(WaitKind.FREE, on_cancel=_delete_listings, may_cancel=_may_cancel)
 
 
 @rule(
@@ -120,5 +193,7 @@ def _apply_year_files_attach(db: Database, command: YearFilesAttach, ctx: Comman
     require_administrator(db, ctx)
     name = _require_year_name(db, command.year)
     rows = [(fingerprint, command.year) for fingerprint in command.files]
-    db.executemany("DELETE FROM school_freed_files WHERE fingerprint = ? AND year = ?", rows)
+    sql = """DELETE FROM school_freed_files AS f WHERE fingerprint = ?
+        AND (SELECT year FROM school_file_listings l WHERE l.listing = f.listing) = ?"""
+    db.executemany(sql, rows)
     return RuleResult((command.year, len(rows)), Changes.SCHOOL, subject=name)

@@ -16,7 +16,7 @@ from lms_desktop.school.schema import Database
 from lms_desktop.school.submissions.submission_status import HELD_SQL
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.school.year_archives import archive_year_sql
-from lms_desktop.school.years import course_finished_sql
+from lms_desktop.school.years import course_finished_sql, last_year_sql
 
 _CHECKPOINT: Final = WorkspaceCheckpoint.TYPE
 _WORK_RECORDS: Final = f"('{SCANNED_PAGE}', '{SCRIPT}', '{_CHECKPOINT}')"
@@ -31,17 +31,19 @@ _LINKED_BYTES: Final = """coalesce((
 
 # Quiz attempts are not `is_work`, because apps calculate scores from them.
 _ATTACHED_FILES: Final = f"""
-    SELECT i.manifest, i.size + {_LINKED_BYTES} AS size, i.assignment, i.student,
+    SELECT i.position, i.manifest, i.size + {_LINKED_BYTES} AS size, i.assignment, i.student,
         i.type IN {_WORK_RECORDS} OR EXISTS (
             SELECT 1 FROM school_submissions s WHERE s.submission = i.item AND s.attempt IS NULL) AS is_work
     FROM school_items i WHERE i.course = :course AND i.manifest NOT NULL AND i.manifest <> zeroblob(32)
-    UNION ALL SELECT manifest, size, assignment, student, TRUE FROM school_grade_files
+    UNION ALL SELECT position, manifest, size, assignment, student, TRUE FROM school_grade_files
     WHERE assignment IN {_ASSIGNMENTS} AND manifest <> zeroblob(32)"""
 
 _LINKED_FILES: Final = f"""
-    SELECT DISTINCT l.manifest, 0, d.assignment, d.student, d.type IN {_WORK_RECORDS}
+    SELECT max(l.position), l.manifest, 0, d.assignment, d.student, d.type IN {_WORK_RECORDS}
     FROM school_records d CROSS JOIN school_linked_blobs l ON l.position = d.position
-    WHERE d.course = :course"""
+    WHERE d.course = :course GROUP BY l.manifest, d.assignment, d.student, d.type"""
+
+_ARCHIVE_YEAR: Final = archive_year_sql("u.manifest", ":course", "u.position")
 
 _UNDECIDED_WORK: Final = f"""
     WITH undecided AS (
@@ -103,10 +105,8 @@ class CourseSpaceRow(Row):
 @query
 def list_course_years(db: Database) -> list[CourseYearRow]:
     """Return every course, by title."""
-    sql = """
-        SELECT c.course, r.title, coalesce(r.code, '') AS code, coalesce((
-            SELECT y.id FROM school_course_years k JOIN school_years y ON y.id = k.year
-            WHERE k.course = c.course ORDER BY y.first DESC LIMIT 1), 0) AS year
+    sql = f"""
+        SELECT c.course, r.title, coalesce(r.code, '') AS code, {last_year_sql("c.course")} AS year
         FROM school_courses c JOIN school_revisions r ON r.revision = c.revision ORDER BY r.title, c.course"""
     return fetch_rows(CourseYearRow, db.execute(sql))
 
@@ -123,9 +123,9 @@ def list_file_uses(db: Database, course: int) -> list[FileUseRow]:
         WHERE course = :course AND archived AND {course_finished_sql(":course")}"""
     is_over = db.execute(sql, values).fetchone() is not None
     undecided = set(db.execute(_UNDECIDED_WORK, values))
-    sql = f"SELECT *, {archive_year_sql('manifest')} FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES})"
+    sql = f"SELECT *, {_ARCHIVE_YEAR} FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES}) u"
     uses = []
-    for manifest, size, assignment, student, is_work, year_id in db.execute(sql, values):
+    for _position, manifest, size, assignment, student, is_work, year_id in db.execute(sql, values):
         is_archivable = is_over and bool(is_work) and (assignment, student) not in undecided
         uses.append(FileUseRow(manifest, size, is_archivable, year_id or 0))
     return uses
@@ -135,7 +135,8 @@ def iter_needed_files(db: Database) -> Iterator[list[bytes]]:
     """Yield the manifest hashes that nodes and backups keep even if they are freed, one course at a time."""
     yield material_manifests(db)
     for row in list_course_years(db):
-        yield [use.manifest for use in list_file_uses(db, row.course) if not use.is_archivable]
+        uses = list_file_uses(db, row.course)
+        yield [use.manifest for use in uses if not (use.is_archivable and use.archive_year)]
 
 
 @query
@@ -148,10 +149,10 @@ def list_published_files(db: Database) -> list[PublishedFileRow]:
 def get_course_space(db: Database, course: int) -> list[CourseSpaceRow]:
     """Return one row. A file that several courses publish counts in each, although it is stored once."""
     sql = f"""
-        SELECT {archive_year_sql("manifest")} NOT NULL AS is_freed, sum(size) FROM (
-            SELECT manifest, size FROM ({_ATTACHED_FILES})
-            UNION ALL SELECT manifest, size FROM school_images WHERE course = :course
-            UNION ALL SELECT DISTINCT manifest, blob_bytes FROM school_revisions
+        SELECT is_freed, sum(size) FROM (
+            SELECT {_ARCHIVE_YEAR} NOT NULL AS is_freed, manifest, size FROM ({_ATTACHED_FILES}) u
+            UNION ALL SELECT FALSE, manifest, size FROM school_images WHERE course = :course
+            UNION ALL SELECT DISTINCT FALSE, manifest, blob_bytes FROM school_revisions
             WHERE manifest NOT NULL AND item IN (
                 SELECT material FROM school_materials WHERE course = :course
                 UNION ALL SELECT assignment FROM {_ASSIGNMENTS})

@@ -142,6 +142,12 @@ def years_of_course(db: Database, course_id: int) -> tuple[int, ...]:
     return tuple(year_id for (year_id,) in db.execute(sql, (course_id,)))
 
 
+def last_year_sql(course: str) -> str:
+    """Return an SQL expression: the ID of the last year of `course`, a qualified column, or 0."""
+    return f"""coalesce((SELECT sy.id FROM school_course_years cy JOIN school_years sy ON sy.id = cy.year
+        WHERE cy.course = {course} ORDER BY sy.first DESC LIMIT 1), 0)"""
+
+
 def is_year_finished(db: Database, year_id: int) -> bool:
     """Return whether an administrator has finished this year. The year 0 is never finished."""
     return bool(select_int(db, "SELECT count(*) FROM school_years WHERE id = ? AND finished", (year_id,)))

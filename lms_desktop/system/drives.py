@@ -9,6 +9,9 @@ import psutil
 
 DESKTOP_MOUNT_FOLDERS: Final = (Path("/media"), Path("/run/media"), Path("/Volumes"))
 """Where udisks and macOS mount the drives that a user plugs in."""
+MEMORY_FILE_SYSTEMS: Final = frozenset({"tmpfs", "devtmpfs", "ramfs"})
+SIMULATED_DRIVES_VARIABLE: Final = "LMS_DESKTOP_SIMULATED_DRIVES"
+"""For tests, which cannot mount drives: paths that start with its value are never taken to be in memory."""
 
 
 def list_removable_drives() -> list[Path]:
@@ -29,24 +32,46 @@ def list_removable_drives() -> list[Path]:
 def is_on_own_disk(folder: Path, data_dir: Path) -> bool:
     """Return whether `folder` shares a file system with the node's data, the system or the home folder.
 
-    That is true of a mount point whose drive is unplugged.
+    That is true of a mount point whose drive is unplugged. A folder in memory counts too.
 
     Raises:
         OSError: The folder does not exist.
     """
-    return folder.stat().st_dev in _own_devices(data_dir)
+    return folder.stat().st_dev in _own_devices(data_dir) or is_in_memory(folder)
 
 
 def external_disk(folder: Path, data_dir: Path) -> str | None:
     """Identify the disk that holds `folder` while it stays plugged in. Return None for the computer's own.
 
+    Memory counts as the computer's own disk.
     Only on Linux are the partitions of one disk recognised as the same disk.
 
     Raises:
         OSError: The folder does not exist.
     """
+    if is_in_memory(folder):
+        return None
     disk = _disk_of(folder.stat().st_dev)
     return None if disk in map(_disk_of, _own_devices(data_dir)) else disk
+
+
+def is_in_memory(folder: Path) -> bool:
+    """Return whether the operating system reports that `folder` is on a RAM disk, such as tmpfs or zram."""
+    path = folder.resolve()
+    simulated = os.environ.get(SIMULATED_DRIVES_VARIABLE)
+    if simulated and str(path).startswith(simulated):
+        return False
+    mounts = [each for each in psutil.disk_partitions(all=True) if path.is_relative_to(each.mountpoint)]
+    if not mounts:
+        return False
+    mount = max(
+        reversed(mounts), key=lambda each: len(each.mountpoint)
+    )  # A later mount hides an earlier one.
+    return (
+        mount.fstype in MEMORY_FILE_SYSTEMS
+        or mount.device.startswith(("/dev/zram", "/dev/ram"))
+        or "ramdisk" in mount.opts.split(",")
+    )
 
 
 def _own_devices(data_dir: Path) -> set[int]:

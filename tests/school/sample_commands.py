@@ -148,7 +148,7 @@ from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersSet,
     RecordsKeeperSet,
 )
-from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CopyStage, CourseCopyAdvance, CourseProvision
 from lms_desktop.school.schema import Command
@@ -156,6 +156,7 @@ from lms_desktop.school.submissions.partners import PartnerDecide, PartnerName
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
+from lms_desktop.school.waits import WaitCancel, WaitWitness, list_waits
 from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree
 from lms_desktop.school.years import SchoolYear
 from tests.school.discussions.debate import Debate
@@ -229,6 +230,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     RolloverSave: ("administrator",),
     CourseProvision: ("administrator",),
     CourseCopyAdvance: STAFF,
+    WaitWitness: ("machine",),
+    WaitCancel: ("administrator",),
+    TermReopen: ("administrator",),
     YearFilesFree: ("administrator",),
     YearFilesAttach: ("administrator",),
     YearFinish: ("administrator",),
@@ -387,6 +391,10 @@ def _build_scenario() -> Scenario:
     )
     world.accept(ADMIN, CalendarSave((SchoolYear(3, "2025–26", 10, 99),)))
     world.accept(ADMIN, YearFinish(3))
+    world.accept(ADMIN, YearFilesFree(3, (bytes(12),)))
+    wait = list_waits(world.db)[-1]
+    future = ("2191", 800_000, 800_100)
+    world.accept(ADMIN, CalendarSave((SchoolYear(9, *future),), (SchoolTerm(9, "2191", *future),)))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
@@ -472,6 +480,9 @@ def _build_scenario() -> Scenario:
         CourseCopyAdvance(course, CopyStage.COMPLETE),
         YearFinish(1),
         YearFilesFree(3, (bytes(12),)),
+        WaitWitness(wait.wait, wait.start_id),
+        WaitCancel(wait.wait),
+        TermReopen(9),
         YearFilesAttach(3, (bytes(12),)),
         CourseSetYears(course, (1,)),
         CohortLink(course, cohort, True),

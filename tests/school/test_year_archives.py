@@ -46,7 +46,10 @@ class School:
         self.names: dict[bytes, str] = {}
         self.undelivered: set[bytes] = set()
         self.is_behind = False
-        self.sweeper = FreedFileSweeper(self.world.db, store, self, lambda: self.undelivered, lambda: None)
+        self.has_waited = True
+        self.sweeper = FreedFileSweeper(
+            self.world.db, store, self, lambda: self.undelivered, lambda: None, lambda: self.has_waited
+        )
         today = utc_day(self.world.now)
         year = SchoolYear(YEAR, "This", today - 150, today + 150)
         following = SchoolYear(NEXT_YEAR, "Next", today + 200, today + 500)
@@ -92,11 +95,16 @@ class School:
         if is_answered:
             world.accept(staff, RecordSave(RegradeReply.TYPE, *fields))
 
-    def free_everything(self) -> YearFilesFree:
+    def list_everything(self, year_id: int = YEAR) -> YearFilesFree:
         """Finish the year, and list every file, as a modified or outdated app might."""
-        self.world.accept(ADMIN, YearFinish(YEAR))
-        command = YearFilesFree(YEAR, tuple(map(file_fingerprint, self.names)))
+        self.world.accept(ADMIN, YearFinish(year_id))
+        command = YearFilesFree(year_id, tuple(map(file_fingerprint, self.names)))
         self.world.accept(ADMIN, command)
+        return command
+
+    def free_everything(self, year_id: int = YEAR) -> YearFilesFree:
+        command = self.list_everything(year_id)
+        self.world.pass_wait()
         return command
 
     def sweep(self) -> set[str]:

@@ -13,6 +13,7 @@ import psutil
 import pytest
 
 SHARED_MEMORY = Path("/dev/shm")
+STICK_PREFIX = "lms-stick-"
 needs_fat = pytest.mark.skipif(
     not shutil.which("fusefat") or not shutil.which("mkfs.vfat"), reason="needs FAT tools"
 )
@@ -23,7 +24,7 @@ def stick() -> Iterator[Path]:
     """An empty folder that is not on the computer's own disk. Rename it to unplug it."""
     if not os.access(SHARED_MEMORY, os.W_OK):
         pytest.skip("there is no second file system")
-    with tempfile.TemporaryDirectory(dir=SHARED_MEMORY) as media:
+    with tempfile.TemporaryDirectory(dir=SHARED_MEMORY, prefix=STICK_PREFIX) as media:
         folder = Path(media, "STICK")
         folder.mkdir()
         yield folder
@@ -31,7 +32,10 @@ def stick() -> Iterator[Path]:
 
 def show_as_removable(monkeypatch: pytest.MonkeyPatch, *folders: Path) -> None:
     """Make these folders the only mounted drives that this process sees."""
-    partitions = [SimpleNamespace(mountpoint=str(folder), opts="rw,removable") for folder in folders]
+    partitions = [
+        SimpleNamespace(mountpoint=str(folder), opts="rw,removable", fstype="vfat", device="/dev/sdb1")
+        for folder in folders
+    ]
     monkeypatch.setattr(psutil, "disk_partitions", lambda **_options: partitions)
 
 

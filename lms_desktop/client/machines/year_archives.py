@@ -193,7 +193,9 @@ async def write_year_archive(
 
 
 async def free_year_files(session: Session, copies: VerifiedCopies) -> int:
-    """Tell every computer to delete the verified files that are still archivable, and return their number.
+    """Start the waiting period for the verified files that are still archivable, and return their number.
+
+    Every computer deletes them once it has ended.
 
     Raises:
         SchoolOfflineError: There is no quorum. Commands that are already queued will still commit.
@@ -301,7 +303,7 @@ async def _require_separate_drives(session: Session, copies: Sequence[ArchiveCop
         disk = await _on_drive(copy, drives.external_disk, copy.folder, session.link.data_dir)
         if disk is None:
             raise InvalidFileError(
-                _("This folder is on the computer's own disk."),
+                _("This folder is on the computer's own disk, or in its memory."),
                 location=str(copy.folder),
                 hint=_("Plug in a drive and choose it."),
             )

@@ -101,7 +101,7 @@ async def load_receipt(
 
 async def load_archive_year(session: Session, version: SubmissionRow) -> str:
     """Return the name of the year whose archive a submission has moved to, or "". Not available from home."""
-    years = await session.query(get_archive_year, version.manifest)
+    years = await session.query(get_archive_year, version.submission)
     return years[0].name if years else ""
 
 

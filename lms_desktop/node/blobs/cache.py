@@ -45,13 +45,23 @@ class BlobCache:
     The cache's budget is half of the space that the store would have free if the cache were empty, up to the
     policy's limit. It therefore shrinks as work or other programs fill the disk.
 
+    Args:
+        keeps_all_files: Returns whether a former storage node must not evict yet. See `WaitCounter`.
+
     Attributes:
         is_disk_low: Less than `LOW_DISK_BYTES` are free.
         skipped_count: The files that the latest `wanted` left out for lack of space.
         on_evicted: Notified after chunks were deleted.
     """
 
-    def __init__(self, store: BlobStore, transport: PeerTransport, policy: CachePolicy) -> None:
+    def __init__(
+        self,
+        store: BlobStore,
+        transport: PeerTransport,
+        policy: CachePolicy,
+        keeps_all_files: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._keeps_all_files = keeps_all_files
         self._store = store
         self._transport = transport
         self._policy = policy
@@ -140,7 +150,7 @@ class BlobCache:
         return min(max(available, 0) / 2, self._policy.cache_limit())
 
     def _may_evict(self) -> bool:
-        return not self._policy.is_storage_node() and self._policy.is_settled()
+        return not (self._policy.is_storage_node() or self._keeps_all_files()) and self._policy.is_settled()
 
     def _measure(self) -> None:
         with contextlib.suppress(OSError):  # writes report it

@@ -9,10 +9,12 @@ from lms_desktop.school.courses.courses import require_active_course, require_st
 from lms_desktop.school.gradebook.terms import MAX_TERMS_PER_SAVE, SchoolTerm, check_terms, store_terms
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
-from lms_desktop.school.report_cards.closed_terms import mark_closed
+from lms_desktop.school.report_cards.closed_terms import close_with_year, reopen_with_year
 from lms_desktop.school.report_cards.term_reports import TermCorrection, TermReport
 from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, require_row, rule
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
+from lms_desktop.school.waits import WaitKind, cancel_wait, running_wait
+from lms_desktop.school.year_archives import has_listed_files
 from lms_desktop.school.years import (
     MAX_YEARS,
     SchoolYear,
@@ -51,7 +53,8 @@ class CalendarSave(Command):
 class YearFinish(Command):
     """Finish a year, close its terms and archive its courses, except those that continue (administrators).
 
-    If ``finished`` is false, the year is reopened instead. Its courses stay archived and its terms closed.
+    If ``finished`` is false, the year is reopened instead. That reopens a term which was still running when
+    the year was finished, and cancels any freeing of its files that is still waiting. Courses stay archived.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -115,9 +118,7 @@ def _merge_years(db: Database, command: CalendarSave, ctx: CommandContext) -> di
     years = {year.id: year for year in (*saved.values(), *command.years) if year.id not in command.removed}
     for year_id in command.removed:
         require_open_year(db, year_id)
-        require_no_row(
-            db, Outcome.YEAR_HAS_ARCHIVE, "SELECT 1 FROM school_freed_files WHERE year = ?", (year_id,)
-        )
+        require(not has_listed_files(db, year_id), Outcome.YEAR_HAS_ARCHIVE)
         if years:
             for table in ("school_course_years", "school_cohort_years"):
                 require_no_row(db, Outcome.YEAR_IN_USE, f"SELECT 1 FROM {table} WHERE year = ?", (year_id,))
@@ -165,11 +166,12 @@ def _apply_year_finish(db: Database, command: YearFinish, ctx: CommandContext) -
     sql = "SELECT name, finished FROM school_years WHERE id = ?"
     name, was_finished = require_row(db, Outcome.UNKNOWN_YEAR, sql, (command.year,))
     db.execute("UPDATE school_years SET finished = ? WHERE id = ?", (command.finished, command.year))
-    if command.finished and not was_finished:
-        # Closing cannot be undone, so finishing the wrong year must not close terms that have yet to begin.
-        sql = "SELECT id FROM school_terms WHERE year = ? AND first <= ? AND NOT deleted"
-        begun = db.execute(sql, (name, utc_day(ctx.timestamp))).fetchall()
-        mark_closed(db, [term_id for (term_id,) in begun], ctx)
+    if not command.finished:
+        reopen_with_year(db, name)
+        if wait := running_wait(db, WaitKind.FREE, command.year):
+            cancel_wait(db, wait.wait)
+    elif not was_finished:
+        close_with_year(db, name, ctx)
         db.execute(
             f"""UPDATE school_courses SET archived = 1, archived_at = ?
             WHERE NOT archived AND {course_finished_sql("school_courses.course")}

@@ -8,25 +8,33 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import PersonRename, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require_row, rule
+from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, require_row, rule
 from lms_desktop.school.schema import ERASED_TEXT, Command, Database, Number, Numbers, Trait, length_range
+from lms_desktop.school.years import is_year_finished, utc_day, year_of_term
 
 MAX_TERMS_PER_CLOSING: Final = 500
 
 
 class TermClose(Command):
-    """Close terms for good (administrators). Those that are already closed are skipped."""
+    """Close terms (administrators). Once their last day has passed, that cannot be undone."""
 
     TRAITS = Trait.RESTORABLE
 
     terms: Annotated[tuple[Number, ...], length_range(1, MAX_TERMS_PER_CLOSING)]
 
 
+class TermReopen(Command):
+    """Reopen a term that was closed early, and has still not ended (administrators)."""
+
+    term: Number
+
+
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_closed_terms (
     term INTEGER PRIMARY KEY,
     position INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL
+    timestamp INTEGER NOT NULL,
+    reopens_with_year INTEGER NOT NULL
 );
 """)
 
@@ -37,13 +45,52 @@ def _apply_term_close(db: Database, command: TermClose, ctx: CommandContext) -> 
     sql = "SELECT name || ' ' || year FROM school_terms WHERE id = ? AND NOT deleted"
     names = [require_row(db, Outcome.INVALID, sql, (term_id,))[0] for term_id in command.terms]
     mark_closed(db, command.terms, ctx)
+    db.execute(
+        f"UPDATE school_closed_terms SET reopens_with_year = 0 WHERE term IN {id_list_sql(command.terms)}"
+    )
     return RuleResult(command.terms, Changes.SCHOOL | Changes.GRADES, subject=", ".join(names))
 
 
 def mark_closed(db: Database, term_ids: Iterable[int], ctx: CommandContext) -> None:
     """Close those of these terms that are still open."""
     rows = [(term_id, ctx.index, ctx.timestamp) for term_id in term_ids]
-    db.executemany("INSERT OR IGNORE INTO school_closed_terms VALUES (?, ?, ?)", rows)
+    db.executemany("INSERT OR IGNORE INTO school_closed_terms VALUES (?, ?, ?, 0)", rows)
+
+
+@rule(TermReopen, 902, N_("{who} tried to reopen a term."), N_("{who} reopened “{subject}”."))
+def _apply_term_reopen(db: Database, command: TermReopen, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    sql = "SELECT name || ' ' || year, last FROM school_terms WHERE id = ?"
+    name, last = require_row(db, Outcome.INVALID, sql, (command.term,))
+    require(utc_day(ctx.timestamp) <= last, Outcome.TERM_ENDED)
+    require(not is_year_finished(db, year_of_term(db, command.term)), Outcome.YEAR_FINISHED)
+    _reopen(db, command.term)
+    return RuleResult((command.term,), Changes.SCHOOL | Changes.GRADES, subject=name)
+
+
+def _reopen(db: Database, term_id: int) -> None:
+    db.execute("DELETE FROM school_closed_terms WHERE term = ?", (term_id,))
+
+
+def close_with_year(db: Database, year_name: str, ctx: CommandContext) -> None:
+    """Close a year's terms that have begun. A running term is closed only until `reopen_with_year`."""
+    today = utc_day(ctx.timestamp)
+    sql = "SELECT id, last FROM school_terms WHERE year = ? AND first <= ? AND NOT deleted"
+    for term_id, last in db.execute(sql, (year_name, today)).fetchall():
+        if not is_term_closed(db, term_id):
+            mark_closed(db, [term_id], ctx)
+            db.execute(
+                "UPDATE school_closed_terms SET reopens_with_year = ? WHERE term = ?",
+                (today <= last, term_id),
+            )
+
+
+def reopen_with_year(db: Database, year_name: str) -> None:
+    """Reopen the term that was running when this year was finished."""
+    sql = """SELECT id FROM school_terms JOIN school_closed_terms ON term = id
+        WHERE year = ? AND reopens_with_year"""
+    for (term_id,) in db.execute(sql, (year_name,)).fetchall():
+        _reopen(db, term_id)
 
 
 def is_term_closed(db: Database, term_id: int) -> bool:

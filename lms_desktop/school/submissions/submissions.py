@@ -726,12 +726,15 @@ def encrypted_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int
     Unlike `encrypted_blob_manifests`, this omits the blobs that have moved to a year archive, and cannot be
     answered from the SQL index alone.
     """
-    where = f"position > :after AND manifest <> zeroblob(32) AND {archive_year_sql('manifest')} IS NULL"
-    return db.execute(
-        f"SELECT manifest, position, size FROM school_items WHERE {where} UNION ALL "
-        f"SELECT manifest, position, size FROM school_grade_files WHERE {where} ORDER BY position",
-        {"after": after},
-    ).fetchall()
+    where = "u.position > :after AND u.manifest <> zeroblob(32)"
+    graded_course = "(SELECT a.course FROM school_assignments a WHERE a.assignment = u.assignment)"
+    sql = f"""
+        SELECT manifest, position, size FROM school_items u
+        WHERE {where} AND {archive_year_sql("u.manifest", "u.course", "u.position")} IS NULL
+        UNION ALL SELECT manifest, position, size FROM school_grade_files u
+        WHERE {where} AND {archive_year_sql("u.manifest", graded_course, "u.position")} IS NULL
+        ORDER BY position"""
+    return db.execute(sql, {"after": after}).fetchall()
 
 
 def submission_storage_nodes(db: Database, submission: int) -> set[int]:

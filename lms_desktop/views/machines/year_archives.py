@@ -160,15 +160,16 @@ class ArchiveYearDialog(_DriveCopyDialog):
             verified = _("Both copies are verified. There are no more files to archive.")
             return _CopyResult(" ".join(copies.problems) or verified, tone)
         text = _(
-            "About {size} is verified on both {first} and {second}. Once you free the space, later backups "
-            "omit these files, and nobody can open them until you attach the archive. Label the drives "
+            "About {size} is verified on both {first} and {second}. Once you free the space, all staff "
+            "are told, and you have at least 30 days to cancel. After that, backups omit these files, and "
+            "nobody can open them until you attach the archive. Label the drives "
             "“Year archive {year}”, and keep them in different places."
         ).format(size=format_size(copies.size), first=folders[0], second=folders[1], year=self._year.name)
 
         async def free() -> None:
             if not await api.free_year_files(session, copies):
                 raise ClientError(_("These files are in use again, or have already been removed."))
-            self.messages.success(_("Every computer is now removing the archived files."))
+            self.messages.success(_("The archived files will be removed after at least 30 days."))
 
         return _CopyResult(" ".join([text, *copies.problems]), tone, _("&Free the space"), free)
 

@@ -384,7 +384,10 @@ class CalendarDialog(Dialog):
         if year.finished:
             prompt = ConfirmPrompt(
                 _("Reopen {year}?").format(year=year.name),
-                _("Its classes can change again. Its courses stay archived, and its terms stay closed."),
+                _(
+                    "Its classes can change again, and files that are waiting to be freed are kept. "
+                    "Its courses stay archived, and terms that had ended stay closed."
+                ),
                 _("&Reopen"),
             )
         else:
@@ -392,7 +395,7 @@ class CalendarDialog(Dialog):
                 _("Finish {year}?").format(year=year.name),
                 _(
                     "Its courses are archived, and its holidays and classes can no longer change. "
-                    "Its terms are closed, which cannot be undone. "
+                    "Its terms are closed. For those that have ended, that cannot be undone. "
                     "To create next year's classes and courses too, use Start next year instead."
                 ),
                 _("&Finish"),

@@ -37,6 +37,7 @@ from tests.support.orphans import grading_row, session_at, wait_for_lost_changes
 from tests.support.polling import eventually, until
 from tests.support.terms import define_terms
 from tests.support.timeouts import WAIT_S
+from tests.support.waits import pass_wait
 from tests.support.year_archives import archive_year, attach_year, ignore_progress, two_drives, write_copies
 
 
@@ -241,6 +242,7 @@ def test_fat_drives_take_an_archive_and_attach_when_write_protected(
             await free_year_files(
                 admin, await write_year_archive(admin, year.id, (red, blue), ignore_progress)
             )
+            await pass_wait(admin)
             assert not (await write_year_archive(admin, year.id, (red, blue), ignore_progress)).problems
         wait_until_freed(classroom.school.nodes[0])
         with mounted_fat(tmp_path / "red.img", red, "ro"), mounted_fat(tmp_path / "blue.img", blue, "ro"):

@@ -33,6 +33,7 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, restore_latest
 from tests.support.drives import stick as stick
 from tests.support.polling import eventually, until
+from tests.support.waits import pass_wait
 from tests.support.year_archives import (
     archive_year,
     attach_year,
@@ -129,6 +130,9 @@ def test_bad_drives_free_nothing_and_a_repetition_finishes(
         await submit_file(classroom.students[1], classroom.assignment, tmp_path / "work.sb3")
         await admin.send(CourseArchive(classroom.course, True), label="")
         assert await free_year_files(admin, copies) == 2
+        assert (await back_up(admin, tmp_path)).contents.files == 3
+        assert await read_work(classroom, year.versions[0]) == WORK
+        await pass_wait(admin)
         assert (await load_year_space(admin))[0].stored_bytes == len(WORK)
 
         assert len((await archive_year(admin, year.id, tmp_path)).files) == 1
@@ -203,6 +207,7 @@ def test_a_script_archives_and_attaches_and_a_data_export_names_the_archive(
     assert run("archive", year.name, red, blue) == 0
     assert asyncio.run(load_year_space(classroom.admin))[0].freed_bytes == 0
     assert run("archive", year.name, red, blue, "--free") == 0
+    asyncio.run(pass_wait(classroom.admin))
     wait_until_freed(node)
     student = classroom.students[0]
     export = tmp_path / "data.zip"

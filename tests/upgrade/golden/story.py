@@ -118,9 +118,11 @@ from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
+from lms_desktop.school.report_cards.closed_terms import TermReopen
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
+from lms_desktop.school.waits import WaitCancel, list_waits
 from lms_desktop.school.workspaces.workspaces import LoweredHand
 from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach, YearFilesFree
 from lms_desktop.trust.devices import DeviceKey
@@ -154,6 +156,7 @@ from tests.support.script_grading import annotate
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.rubric import grade_sample
+from tests.support.waits import pass_wait
 
 
 class Story:
@@ -297,7 +300,13 @@ class Story:
         await finish_year(self.admin, last_year.id)
         files = (b"a" * FINGERPRINT_BYTES, b"b" * FINGERPRINT_BYTES)
         await self.admin.send(YearFilesFree(last_year.id, files), label="")
+        await pass_wait(self.admin)
         await self.admin.send(YearFilesAttach(last_year.id, files[:1]), label="")
+        await self.admin.send(YearFilesFree(last_year.id, files[:1]), label="")
+        (wait,) = await self.admin.query(list_waits)
+        await self.admin.send(WaitCancel(wait.wait), label="")
+        await close_terms(self.admin, [term])
+        await self.admin.send(TermReopen(term.id), label="")
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course
