@@ -253,7 +253,7 @@ class DashboardPage(Page):
         text = _(
             "{inviter} reset the passphrase of {name} ({date}). "
             "Check that it was {name} who used the invitation, "
-            "then restore access to their past work in {course}."
+            "then restore their access to {course}. Until then, they cannot open its grades or exams."
         )
         date = format_datetime(student.invited, self.context.zone, now_ms())
         text = text.format(name=student.name, inviter=student.inviter_name, date=date, course=title)

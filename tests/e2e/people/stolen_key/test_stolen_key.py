@@ -28,10 +28,12 @@ from lms_desktop.school.records import RECORD_TYPES, Writers, linked_blob_sizes
 from lms_desktop.school.submissions.submissions import encrypted_blob_sizes
 from tests.e2e.people.stolen_key.school import VICTIMS, Original, SchoolCopy, load_original
 from tests.e2e.people.stolen_key.thief import ATTACKS, Thief, garble
-from tests.school.sample_commands import ALLOWED, Scenario, scenario  # noqa: F401
+from tests.school.sample_commands import ALLOWED, Scenario, scenario
 from tests.school.world import MACHINE_A
 from tests.support.async_tests import async_test
 from tests.support.templates import Templates
+
+__all__ = ["scenario"]
 
 ROUNDS = 2
 SEEDS = [0, *(pytest.param(number, marks=pytest.mark.slow) for number in range(1, 20))]
@@ -109,7 +111,7 @@ def school(original: Original, tmp_path: Path) -> Iterator[SchoolCopy]:
         yield copy
 
 
-def test_each_command_is_accepted_with_arbitrary_bytes_and_destroys_nothing(scenario: Scenario) -> None:  # noqa: F811
+def test_each_command_is_accepted_with_arbitrary_bytes_and_destroys_nothing(scenario: Scenario) -> None:
     before = list_valuables(scenario.classroom.world.db)
     destructive = []
     for kind in ATTACKS:

@@ -107,7 +107,8 @@ class Thief:
             elif name == "state" and isinstance(value, Record):
                 fields[name] = get_kit(self.school.db)[0].state
             elif name in self._targets and isinstance(value, int):
-                if value not in self._targets[name] or self.rng.random() < 0.2:
+                is_foreign = value not in self._targets[name]
+                if is_foreign or self.rng.random() < 0.2:
                     fields[name] = self.rng.choice(self._targets[name])
         return replace(command, **fields)
 
@@ -121,7 +122,8 @@ class Thief:
             case GroupRewrap() | StudentRewrap():
                 yield self._rewrap(command)
             case GradeRelease():
-                sql = "SELECT grade FROM school_grades WHERE assignment = ? AND released IS NULL AND NOT superseded"
+                sql = """SELECT grade FROM school_grades
+                    WHERE assignment = ? AND released IS NULL AND NOT superseded"""
                 for grade in self._some(sql, command.assignment):
                     yield replace(command, grades=(GradeWrappedKey(grade, WrappedKey(1, b"key")),))
             case RecordDelete():

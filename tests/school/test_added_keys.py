@@ -1,0 +1,115 @@
+"""A wrapped key never replaces an earlier one, and only an erasure removes them."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.school import limits
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.encrypted_items import MAX_EARLIER_KEYS, WrappedKey, key_candidates
+from lms_desktop.school.grading.grades import GradeFile
+from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap, list_doubtful_items
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import PersonSetActive, key_generation_of
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from tests.school.people.test_revocation import reset_person_keys
+from tests.school.tombstones import replay_with_tombstones
+from tests.school.world import ADMIN, Classroom, seed
+
+
+@pytest.fixture
+def room(classroom: Classroom) -> Classroom:
+    classroom.world.accept(classroom.ann, classroom.world.make_submission(classroom.assignment))
+    return classroom
+
+
+def essay(room: Classroom) -> SubmissionRow:
+    return list_submission_versions(room.world.db, room.assignment, room.ann)[0]
+
+
+def keys_of(room: Classroom) -> list[bytes]:
+    row = essay(room)
+    return [
+        key.ciphertext
+        for key in key_candidates(row.student_key, row.student_wrapped_key, row.earlier_student_keys)
+    ]
+
+
+def add_key(room: Classroom, ciphertext: bytes) -> None:
+    key = WrappedKey(key_generation_of(room.world.db, room.ann), ciphertext)
+    room.world.accept(
+        room.instructor, StudentRewrap(room.course, room.ann, (ItemWrappedKey(essay(room).submission, key),))
+    )
+
+
+def change_passphrase(room: Classroom, person: int) -> None:
+    room.world.accept(person, room.world.make_passphrase_change(person, f"changed {room.world.index}"))
+
+
+def test_a_flood_of_keys_does_not_push_out_the_authors(room: Classroom) -> None:
+    for _ in range(MAX_EARLIER_KEYS + 2):
+        add_key(room, b"false")
+        change_passphrase(room, room.instructor)
+    assert keys_of(room) == [b"false", b"student", *[b"false"] * (MAX_EARLIER_KEYS - 1)]
+
+
+def test_a_passphrase_change_keeps_earlier_keys_and_a_reset_drops_them(room: Classroom) -> None:
+    change_passphrase(room, room.ann)
+    add_key(room, b"second")
+    assert keys_of(room) == [b"second", b"student"]
+    reset_person_keys(room.world, room.ann, "again")
+    add_key(room, b"third")
+    assert keys_of(room) == [b"third"]
+
+
+def test_bytes_cannot_imitate_an_erasure(classroom: Classroom) -> None:
+    command = classroom.world.make_submission(classroom.assignment)
+    details = replace(command.details, ciphertext=b"\0", staff=WrappedKey(1, b"\0"))
+    classroom.world.accept(classroom.ann, replace(command, details=details))
+    assert not essay(classroom).is_erased
+
+
+def test_an_erasure_removes_earlier_and_later_keys_as_a_replay_does(room: Classroom) -> None:
+    position = room.world.index
+    add_key(room, b"before")
+    room.world.accept(ADMIN, Purge((position,), "Asked"))
+    change_passphrase(room, room.instructor)
+    assert list_doubtful_items(room.world.db, room.course) == []
+    add_key(room, b"after")
+    assert essay(room).is_erased
+    assert keys_of(room) == [b"\0"]
+    assert replay_with_tombstones(room.world, [position]).tables() == room.world.tables()
+
+
+@pytest.mark.parametrize("event", ["reset", "change", "deactivation"])
+def test_a_key_is_doubtful_once_its_authors_keys_stop_working(room: Classroom, event: str) -> None:
+    world = room.world
+    world.accept(room.bo, world.make_submission(room.assignment))
+    add_key(room, b"false")
+    assert list_doubtful_items(world.db, room.course) == []
+    if event == "reset":
+        reset_person_keys(world, room.instructor, "again")
+    elif event == "change":
+        change_passphrase(room, room.instructor)
+    else:
+        world.accept(ADMIN, PersonSetActive(room.instructor, False))
+    assert [row.item for row in list_doubtful_items(world.db, room.course)] == [essay(room).submission]
+    reset_person_keys(world, room.ann, "ann again")
+    assert list_doubtful_items(world.db, room.course) == [], "it is stale now, which may need a confirmation"
+
+
+def test_only_a_reset_gives_back_the_quota_that_a_key_used(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "STUDENT_QUOTA_BYTES", 60_000)
+    world = classroom.world
+    commands = {
+        classroom.instructor: GradeFile(classroom.assignment, classroom.ann, seed("file"), 50_000),
+        classroom.ann: world.make_submission(classroom.assignment),
+    }
+    for author, command in commands.items():
+        world.accept(author, command)
+        change_passphrase(classroom, author)
+        assert world.reject(author, command) is Outcome.QUOTA_EXCEEDED
+        reset_person_keys(world, author, f"again {author}")
+        world.accept(author, command)
+        assert world.reject(author, command) is Outcome.QUOTA_EXCEEDED
