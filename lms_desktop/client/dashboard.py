@@ -228,7 +228,7 @@ async def load_access_overview(session: Session) -> AccessOverview:
     courses = await session.query(list_unsettled_course_keys)
     return AccessOverview(
         without_holder=[row for row in courses if not row.holders],
-        exposed=[row for row in courses if row.holders and row.is_exposed],
+        exposed=[row for row in courses if row.holders and row.is_known_to_old_key],
         was_restored=was_restored,
     )
 

@@ -11,7 +11,7 @@ from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap, lis
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, key_generation_of
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
-from tests.school.people.test_revocation import reset_person_keys
+from tests.school.first_week import reset_person_keys
 from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, seed
 

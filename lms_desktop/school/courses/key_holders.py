@@ -88,6 +88,7 @@ class CourseKeyRow(Row):
         is_exposed: The key of the course, or of one of its groups, needs to be rotated.
         holders: The instructors who can open the key. If there are none, only the recovery kit can.
         is_provisional: The office generated the key, and a teacher has yet to rotate it.
+        is_known_to_old_key: It is exposed to personal keys that no longer work, which a hand-over would end.
     """
 
     course: int
@@ -97,6 +98,7 @@ class CourseKeyRow(Row):
     is_exposed: bool
     holders: Annotated[tuple[int, ...], length_range(0, limits.MAX_STAFF)]
     is_provisional: bool = False
+    is_known_to_old_key: bool = False
 
 
 @query
@@ -142,12 +144,12 @@ def _knowers_sql(course: str) -> str:
         CROSS JOIN school_key_generations k USING (owner, generation)"""
 
 
-# A course key's author must be an instructor, because an assistant may not read the other groups' work.
-_IS_EXPOSED = f"""EXISTS (
-    SELECT 1 FROM ({_knowers_sql("c.course")}) m CROSS JOIN school_people p ON p.person = m.person
-    WHERE m.key < p.key OR p.encryption IS NULL OR NOT EXISTS (
-        SELECT 1 FROM school_staff s
-        WHERE s.course = c.course AND s.person = m.person AND s."group" IN (0, m.owner)))"""
+_KNOWERS = f"SELECT 1 FROM ({_knowers_sql('c.course')}) m CROSS JOIN school_people p ON p.person = m.person"
+_HAS_OLD_KEY = "m.key < p.key OR p.encryption IS NULL"
+# An assistant may know only her own group's key.
+_IS_EXPOSED = f"""EXISTS ({_KNOWERS} WHERE {_HAS_OLD_KEY} OR NOT EXISTS (
+    SELECT 1 FROM school_staff s
+    WHERE s.course = c.course AND s.person = m.person AND s."group" IN (0, m.owner)))"""
 
 
 class KeyKnowerRow(Row):
@@ -194,7 +196,8 @@ def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
         }
 
     sql = f"""
-        SELECT c.course, r.title, c.archived, c.generation, {_IS_EXPOSED} AS is_exposed
+        SELECT c.course, r.title, c.archived, c.generation, {_IS_EXPOSED} AS is_exposed,
+            EXISTS ({_KNOWERS} WHERE {_HAS_OLD_KEY}) AS is_known_to_old_key
         FROM school_courses c JOIN school_revisions r ON r.revision = c.revision
         WHERE {where} ORDER BY r.title, c.course"""
     return fetch_rows(CourseKeyRow, db.execute(sql), key_state)

@@ -18,6 +18,7 @@ from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.submissions.status_labels import state_badge
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.deadlines import MINUTE, has_passed
+from lms_desktop.school.grading.rewrap import list_stale_students
 from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.grade_changes.preview import confirm_edits
@@ -367,6 +368,15 @@ class StudentMonitor(QWidget):
         )
         dialog.on_submit = lambda: send(page, proctoring.start_sitting(page.session, quiz, dialog.students))
         dialog.open()
+        dialog.tasks.start(self._warn_of_unconfirmed(dialog))
+
+    async def _warn_of_unconfirmed(self, dialog: StudentActionDialog) -> None:
+        rows = await self._page.session.query(list_stale_students, self._results.quiz.course)
+        names = [row.name for row in rows if row.is_withheld and row.student in dialog.students]
+        if names:
+            text = _("{names} cannot open the exam until you choose Restore access on your Dashboard.")
+            dialog.add(Banner(text.format(names=", ".join(names)), "warning"))
+            dialog.fit_to_content()
 
     def _ask_end(self) -> None:
         page = self._page
