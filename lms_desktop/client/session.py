@@ -136,6 +136,10 @@ class WriteResult:
         return not self.item.state.is_settled
 
 
+async def _send_without_asking(commands: Sequence[Command]) -> None:
+    """A script has just supplied the passphrase, so it is not asked again."""
+
+
 class Session:
     """A signed-in user. Created by `sign_in`, and used from a single event loop.
 
@@ -180,6 +184,8 @@ class Session:
         """Called with the error when a local autosave cannot be read or written."""
         self.on_access_ended: Callable[[str], object] = lambda _reason: self.lock()
         """Called by `check_access` with the reason. A window replaces it, to save unsent input first."""
+        self.confirm_commands: Callable[[Sequence[Command]], Awaitable[None]] = _send_without_asking
+        """Awaited before commands are signed. A window replaces it, to apply `passphrase_policy`."""
         self._is_access_check_due = False
         self._defers_access_checks = False
         self._client_session = random_bytes(CLIENT_SESSION_BYTES)
@@ -490,6 +496,7 @@ class Session:
         label: str,
         wait_s: float | None = None,
         command_id: CommandRef | None = None,
+        is_automatic: bool = False,
     ) -> WriteResult:
         """Sign a command with the next sequence number, add it to the outbox and wait for its outcome.
 
@@ -499,6 +506,7 @@ class Session:
             wait_s: Time to wait before returning a pending result. Defaults to `timeouts.commit_s`.
             command_id: From `new_command_id`, in place of the next sequence number. A caller that has stored
                 it can look the command up after a lost reply.
+            is_automatic: The app sends it on its own, so it never asks for the passphrase.
 
         Raises:
             InvalidInputError: A field is invalid.
@@ -506,11 +514,15 @@ class Session:
             NodeUnreachableError: The node did not respond.
             CommandRejectedError: The state machine rejected the command.
         """
+        if isinstance(command, Command) and not is_automatic:
+            await self.confirm_commands([command])
         keys = self.keys
         async with self._write_lock:
             numbering = self._use_sequence_numbers(1) if command_id is None else contextlib.nullcontext()
             command_id = command_id or CommandRef(self.person.number, self._client_session, self._seq)
             built = command if isinstance(command, Command) else command(command_id)
+            if built is not command and not is_automatic:
+                await self.confirm_commands([built])
             await self.require_supported(built)
             envelope = self.sign(keys, command_id, built)
             with numbering:
@@ -524,6 +536,7 @@ class Session:
 
         Factories run in a thread. Raises like `send`; commands queued before an error stay in the outbox.
         """
+        await self.confirm_commands([command for command, _label in commands if isinstance(command, Command)])
         keys = self.keys
         queued: list[OutboxItem] = []
 

@@ -2,7 +2,9 @@
 
 from PySide6.QtWidgets import QTabWidget
 
+from lms_desktop.client.waits import WaitingChange
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.waiting_changes import WaitingChangesDialog
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_layout, wait_for_render
 from tests.views.camera import Camera
@@ -19,3 +21,6 @@ async def year_screens(camera: Camera, window: AppWindow) -> None:
         tabs.setCurrentIndex(index)
         await wait_for_layout()
         camera.capture(f"next-year-{index + 1}", window)
+    text = "Ines Dahl is removing the work of 2025–26 from all computers, not before 3 October 2026."
+    dialog = WaitingChangesDialog(window, context, [WaitingChange(1, text, can_cancel=True)])
+    await camera.capture_dialog("waiting-changes", window, dialog)

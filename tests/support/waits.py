@@ -1,10 +1,8 @@
 """Lets waiting periods pass on real nodes."""
 
-from pathlib import Path
-
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
-from lms_desktop.node.wait_counter import FOLDER_NAME, STORAGE_MARKER, count_name
+from lms_desktop.node.wait_counter import FOLDER_NAME, count_name
 from lms_desktop.school.waits import list_waits
 from tests.support.polling import eventually
 
@@ -25,8 +23,3 @@ async def pass_wait(session: Session) -> None:
         return not await session.query(list_waits)
 
     await eventually(have_ended, "the waiting periods to end")
-
-
-def allow_eviction(data_dir: Path) -> None:
-    """End the period during which a former storage node keeps all its files."""
-    (data_dir / FOLDER_NAME / STORAGE_MARKER).unlink(missing_ok=True)

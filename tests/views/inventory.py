@@ -8,6 +8,7 @@ from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Role
+from lms_desktop.client.waits import WaitingChange
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.tutor.tutor import TutorMode, TutorSettingRow
@@ -42,6 +43,7 @@ from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
+from lms_desktop.views.shell.waiting_changes import WaitingChangesDialog
 from lms_desktop.views.submissions.sync_status import SyncStatusDialog
 from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
 from tests.views.actor import Actor
@@ -143,6 +145,10 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         lambda a: HandOverDialog(a.window, a.page.context, courses=[load_course(a).row.course]),
     ),
     "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
+    "waiting changes": (
+        "ines",
+        lambda a: WaitingChangesDialog(a.window, a.page.context, [WaitingChange(1, "A new kit", True)]),
+    ),
     "archive year": (
         "ines",
         lambda a: ArchiveYearDialog(a.window, a.page.context, SchoolYear(1, "2026", 1, 2)),

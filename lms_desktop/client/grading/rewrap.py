@@ -287,7 +287,7 @@ class Rewrapper:
         for start in range(0, len(old), limits.MAX_PURGE_ENTRIES):
             batch = old[start : start + limits.MAX_PURGE_ENTRIES]
             purge = Purge(tuple(override.row.position for override in batch), _("Personal data erasure"))
-            await self._session.send(purge, label=_("Erase content"))
+            await self._session.send(purge, label=_("Erase content"), is_automatic=True)
             self._erased |= {override.row.override for override in batch}
 
     async def _find_stale_students(

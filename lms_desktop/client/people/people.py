@@ -176,6 +176,7 @@ async def _send_invitations(
     on_progress: Callable[[int], None],
     should_stop: Callable[[], bool] = lambda: False,
 ) -> InvitationResult:
+    await session.confirm_commands([command for _invitation, command in prepared])
     keys = session.keys
 
     def sign() -> list[tuple[PrintableInvitation, Envelope]]:

@@ -508,6 +508,7 @@ async def commit_change(
     session: Session, command_id: CommandRef, command: Command, manifest: bytes | None = None
 ) -> None:
     """Sign a command and wait until it commits. Raise `NotCommittedError` if there is no quorum."""
+    await session.confirm_commands([command])
     label = _("Restored change")
     item = await session.enqueue(session.sign(session.keys, command_id, command), manifest, label)
     if not (await session.wait_for_outcome(item, label, wait_s=COMMIT_TIMEOUT_S)).state.is_settled:

@@ -11,7 +11,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import get_records, list_records
 from lms_desktop.school.report_cards.cards import SubjectWithoutReports
-from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
 from lms_desktop.school.report_cards.term_reports import list_expected_reports, list_received_reports
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 
@@ -28,6 +28,17 @@ async def close_terms(session: Session, terms: Sequence[SchoolTerm]) -> None:
     if term_ids:
         await require_online(session)
         await commit(session, await session.send(TermClose(term_ids), label=_("Close term")))
+
+
+async def reopen_term(session: Session, term: SchoolTerm) -> None:
+    """Reopen a term that was closed early, and wait until that has committed.
+
+    Raises:
+        SchoolOfflineError: There is no quorum.
+        CommandRejectedError: The term has ended, its year is finished, or the user is not an administrator.
+    """
+    await require_online(session)
+    await commit(session, await session.send(TermReopen(term.id), label=_("Reopen term")))
 
 
 async def count_unissued(session: Session, term: SchoolTerm) -> Counter[str]:

@@ -318,8 +318,6 @@ class AddPersonDialog(Dialog):
         person = NewPerson(
             self.username.text().strip(), self.name.text().strip(), Role(self.role.currentData())
         )
-        if person.role is not Role.STUDENT:
-            await reauthenticate(self, self._context)
         invitation = await api.add_person(self._session, person=person)
         self._on_done((invitation,))
 

@@ -11,6 +11,7 @@ from shiboken6 import isValid
 from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.formatting import format_full_date
+from lms_desktop.client.passphrase_policy import is_sensitive_reset
 from lms_desktop.client.people import access
 from lms_desktop.client.people import people as api
 from lms_desktop.client.session import Role
@@ -184,8 +185,7 @@ class ResetPassphrasesDialog(Dialog):
     async def _start(self) -> None:
         """Run as a shell task, so that closing the dialog does not lose the invitation codes."""
         people = self._selected()
-        includes_staff = any(row.role is not Role.STUDENT for row in people)
-        if includes_staff or sum(row.has_signed_in for row in people) > 1:
+        if is_sensitive_reset(people):
             await reauthenticate(self, self._context)
         self._group.setEnabled(False)
         self.choices.setEnabled(False)
@@ -243,8 +243,6 @@ class ToggleActiveDialog(Dialog):
         await _add_recent_changes(self, self._context, self._person)
 
     async def _toggle(self) -> None:
-        if self._person.role is not Role.STUDENT:
-            await reauthenticate(self, self._context)
         await api.set_active(
             self._context.session, person=self._person.person, active=not self._person.active
         )

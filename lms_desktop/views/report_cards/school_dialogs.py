@@ -194,7 +194,8 @@ class CloseTermDialog(Dialog):
         self._warning = Banner("", "warning")
         text = _(
             "Its dates, issued grades and signed cards will stay as they are. Teachers can still correct a "
-            "grade by giving a reason, and cards can still be signed. A closed term cannot be opened again."
+            "grade by giving a reason, and cards can still be signed. "
+            "Once its last day has passed, it cannot be opened again."
         )
         exceptions = _(
             "Two kinds of total still follow later grades and settings: those of courses that issue no term "
@@ -227,6 +228,33 @@ class CloseTermDialog(Dialog):
         term = self._terms[self._choice.currentIndex()]
         await closing.close_terms(self._session, [term])
         self.messages.success(_("{term} is closed").format(term=term.full_name))
+
+
+async def open_reopen_term(parent: QWidget, context: PageContext) -> None:
+    """Offer the closed terms that have not ended. Raises `InvalidInputError` if there are none."""
+    session = context.session
+    closed = await load_closed_terms(session)
+    today = await school_today(session)
+    terms = [term for term in await load_terms(session) if term.id in closed and today <= term.last_day]
+    if not terms:
+        raise InvalidInputError(
+            _("There is no term to reopen."), hint=_("A closed term can be reopened only until its last day.")
+        )
+    dialog = Dialog(parent, "reopen_term", _("Reopen a term"), _("&Reopen"), context.messages, risk="visible")
+    choice = DropDown("reopen_term.term", _("Term"))
+    choice.addItems([term.full_name for term in terms])
+    dialog.add(
+        form_field(_("Term"), choice),
+        label(_("Its grades can change again without a correction."), wrap=True),
+    )
+
+    async def reopen() -> None:
+        term = terms[choice.currentIndex()]
+        await closing.reopen_term(session, term)
+        context.messages.success(_("{term} is open again").format(term=term.full_name))
+
+    dialog.on_submit = reopen
+    dialog.open()
 
 
 async def open_close_term(parent: QWidget, context: PageContext) -> None:

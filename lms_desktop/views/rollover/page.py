@@ -13,6 +13,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.rollover.form import RolloverForm
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -102,6 +103,8 @@ class NextYearPage(Page):
         dialog.add(*(label(text, wrap=True) for text in _describe_consequences(plan)))
 
         async def start() -> None:
+            if plan.finishes:
+                await reauthenticate(dialog, self.context)
             self._run = self.tasks.start(self._apply(plan))
 
         dialog.on_submit = start
@@ -156,7 +159,7 @@ def _describe_consequences(plan: RolloverPlan) -> list[str]:
     )
     lines = [plan.summary, text.format(year=old_name, n=leavers)]
     if plan.state.old.terms and not plan.state.old.year.finished:
-        lines.append(_("Its terms will be closed, and cannot be opened again."))
+        lines.append(_("Its terms will be closed. Those that have ended cannot be opened again."))
     if unsigned := sum(cards.count for cards in plan.state.unsigned_cards):
         text = ngettext(
             "{n} report card is not signed yet.", "{n} report cards are not signed yet.", unsigned

@@ -5,18 +5,31 @@ This protects an unattended window. It does not protect a stolen key, because no
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.passphrase_policy import needs_passphrase
 from lms_desktop.i18n import _
+from lms_desktop.school.schema import Command
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, secret_field
+from lms_desktop.views.widgets.tasks import identity_confirmed
+
+
+async def confirm_commands(shell: QWidget, context: PageContext, commands: Sequence[Command]) -> None:
+    """Ask for the passphrase, above any open dialog, if these commands need it."""
+    if identity_confirmed.get() is False and await needs_passphrase(context.session, commands):
+        dialogs = [dialog for dialog in shell.window().findChildren(Dialog) if dialog.isVisible()]
+        await reauthenticate(dialogs[-1] if dialogs else shell, context)
 
 
 async def reauthenticate(parent: QWidget, context: PageContext) -> None:
-    """Return once the user has entered their passphrase. A PIN is not accepted, and nothing is remembered.
+    """Return once the user has entered their passphrase. A PIN is not accepted.
 
-    Await it at the start of a dialog's `on_submit`. If the user cancels, that dialog stays open.
+    The answer covers the rest of the running task. Sending a command asks when necessary, so call this only
+    before an action of several steps, which should not be interrupted halfway.
 
     Raises:
         asyncio.CancelledError: The user cancelled, or the app was locked.
@@ -33,3 +46,4 @@ async def reauthenticate(parent: QWidget, context: PageContext) -> None:
 
     dialog.on_submit = check
     await dialog.ask()
+    identity_confirmed.set(True)

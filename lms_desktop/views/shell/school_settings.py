@@ -18,10 +18,9 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.audit.erasure import RetentionDialog
 from lms_desktop.views.cohorts.class_teachers import RecordsKeeperDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
-from lms_desktop.views.report_cards.school_dialogs import open_card_style, open_close_term
+from lms_desktop.views.report_cards.school_dialogs import open_card_style, open_close_term, open_reopen_term
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
     LayoutItem,
@@ -93,11 +92,14 @@ class SchoolSettingsPage(Page):
         close = self._dialog_button(
             _("Close a term ..."), "settings.close_term", lambda: open_close_term(self, self.context)
         )
+        reopen = self._dialog_button(
+            _("Reopen a term ..."), "settings.reopen_term", lambda: open_reopen_term(self, self.context)
+        )
         cards = self._dialog_button(
             _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
         )
         return [
-            FlowLayout(terms, close, cards, keeper, access, retention, align_left=True),
+            FlowLayout(terms, close, reopen, cards, keeper, access, retention, align_left=True),
             form_field(_("&Name"), self.name),
             form_field(_("&Time zone"), self.zone, zone_hint),
             self.language,
@@ -208,8 +210,6 @@ class SchoolSettingsPage(Page):
         self.tasks.start(self._save(), key="save", busy=self._save_button)
 
     async def _save(self) -> None:
-        if self._keep_codes.isChecked() and not self.session.keep_invitation_codes:
-            await reauthenticate(self, self.context)
         result = await edit_school(
             self.session,
             name=self.name.text(),

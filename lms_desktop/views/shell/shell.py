@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
@@ -36,6 +37,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.rollover.course_setup import CourseSetupStatus
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import DeferredDialogs, Page, PageContext, Route, import_page
+from lms_desktop.views.screen.reauthentication import confirm_commands
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
@@ -53,6 +55,7 @@ from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
 from lms_desktop.views.shell.transfer_banner import TransferBanner
+from lms_desktop.views.shell.waiting_changes import WaitingChangesStatus
 from lms_desktop.views.submissions.sync_status import (
     SyncStatusDialog,
     global_warning_text,
@@ -143,6 +146,7 @@ class Shell(QWidget):
             intervals=intervals,
             workspaces=WorkspaceManager(session, self.refresh_edited_files),
         )
+        session.confirm_commands = partial(confirm_commands, self, self.context)
         self._exam = ExamMode(self, self.context, self._on_exam_changed)
         self._lost_work = LostSubmissionMonitor(session)
         self._change_filter = ChangeFilter(session)
@@ -223,6 +227,7 @@ class Shell(QWidget):
         self.lost_changes = StatusMessage(action=review)
         review = button(_("Review"), "header.held_changes", kind="link", on_click=self._show_held_changes)
         self.held_changes = StatusMessage(action=review)
+        self.waiting_changes = WaitingChangesStatus(self, self.context)
         self.course_setup = CourseSetupStatus(self.context, self.tasks)
         self.course_setup.changed.connect(self._update_conditions)
         self.transfers = TransferBanner(self.session, self.messages)
@@ -235,6 +240,7 @@ class Shell(QWidget):
             self.status_banner,
             self.lost_changes,
             self.held_changes,
+            self.waiting_changes,
             self.course_setup,
             self.transfers,
         )
@@ -586,6 +592,7 @@ class Shell(QWidget):
             self.tasks.start(self.context.rewrapper.run())
             self.course_setup.start()
             await self._count_held_changes()
+            await self._load_waiting_changes()
         await self._count_lost_changes()
         await self._load_status()
         await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
@@ -604,6 +611,10 @@ class Shell(QWidget):
         count = await count_held_changes(self.session)
         text = ngettext("{n} change is held for review.", "{n} changes are held for review.", count)
         self.held_changes.set_message(text.format(n=count) if count else "", "warning")
+        self._update_conditions()
+
+    async def _load_waiting_changes(self) -> None:
+        await self.waiting_changes.load()
         self._update_conditions()
 
     def _show_held_changes(self) -> None:
@@ -742,6 +753,8 @@ class Shell(QWidget):
         self.sidebar.set_school_name(self.session.school)
         if self.page is not None:
             self.page.refresh()
+        if self.session.person.role is not Role.STUDENT:
+            await self._load_waiting_changes()
 
     def show_node_status(self, status: NodeStatus) -> None:
         """Apply the node's status: update the clock offset and the warning banner."""

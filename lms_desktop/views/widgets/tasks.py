@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
 from typing import Any
 
 from PySide6.QtCore import QObject, QTimer
@@ -14,6 +15,12 @@ from lms_desktop.client.errors import SignedOutError
 from lms_desktop.client.formatting import MINUTE_MS, now_ms
 from lms_desktop.views.widgets.focus import release_focus, restore_focus
 from lms_desktop.views.widgets.notifications import Notifier
+
+identity_confirmed: ContextVar[bool | None] = ContextVar("identity_confirmed", default=None)
+"""Whether the user has entered the passphrase for the running task, or for the one that started it.
+
+It is None in code that no widget has started.
+"""
 
 
 class TaskScope:
@@ -65,6 +72,7 @@ class TaskScope:
         busy: QWidget | None,
         on_error: Callable[[Exception], bool] | None,
     ) -> Any:
+        identity_confirmed.set(bool(identity_confirmed.get()))
         source = getattr(coroutine, "__qualname__", repr(coroutine))
         if busy is not None and not isValid(busy):  # its page has already closed
             busy = None

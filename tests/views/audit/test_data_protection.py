@@ -59,6 +59,7 @@ def test_an_administrator_is_reminded_and_erases_the_selected_leavers(open_app) 
     ines.press("settings.retention", settle=False)
     ines.dialog("retention").months.setValue(1)
     ines.press("retention.ok", settle=False)
+    ines.reauthenticate()
     ines.wait_until_closed("retention")
     with two_months_later(session):
         ines.window.shell.navigate(Route("administrator"))

@@ -130,6 +130,7 @@ def test_guest_provisioning_file_is_created_listed_and_revoked(ines: Actor, tmp_
     ines.press("provisioning.ok", settle=False)
     file = tmp_path / "room.json"
     ines.choose_file(file)
+    ines.reauthenticate()
     ines.wait_until_closed("provisioning")
     assert Provisioning.from_json(file.read_bytes()).guest
     ines.choose_menu_item("machines.more", "machines.more.files")
@@ -254,6 +255,7 @@ def test_diagnostics_show_findings_and_save_bundle(ines: Actor, tmp_path: Path) 
     ines.press("doctor.save", settle=False)
     file = tmp_path / "diagnostics.zip"
     ines.choose_file(file)
+    ines.reauthenticate()
     ines.wait_until(lambda: file.exists() and not dialog.tasks.running)
     assert "logs/node.log" in zipfile.ZipFile(file).namelist()
     press_dialog_keys(ines, "doctor", "Escape")

@@ -8,8 +8,12 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.courses.years import finish_year, load_years
+from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.waits import list_waits
+from lms_desktop.school.year_archives import YearFilesFree
 from lms_desktop.school.years import SchoolYear
 from lms_desktop.views.machines import drive_picker
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
@@ -17,6 +21,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.row_menu import RowMenu
 from tests.support.drives import show_as_removable
 from tests.support.terms import define_terms
+from tests.support.waits import pass_wait
 from tests.support.year_archives import archive_year, attach_year, folders_as_drives, two_drives
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -66,9 +71,13 @@ def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
             ines.unlock("ines")
             ines.wait_for_text("Once you free the space")
     ines.press("year_archive.ok", settle=False)
+    ines.reauthenticate()
+    ines.wait_until_closed("year_archive")
+    ines.wait_until(ines.window.shell.waiting_changes.text)
+    assert not freed_bytes()
+    ines.run(pass_wait(ines.page.session))
     ines.wait_until(freed_bytes)
     whole_year = freed_bytes()
-    ines.wait_until_closed("year_archive")
 
     choose_year_action(ines, year.id, "attach")
     ines.wait_until(ines.find("year_attach.drive").currentText)
@@ -80,6 +89,36 @@ def test_archiving_outlasts_the_lock_and_one_course_can_be_attached(
     ines.press("year_attach.ok", settle=False)
     ines.wait_until(lambda: freed_bytes() < whole_year)
     assert freed_bytes() > 0
+
+
+def test_all_staff_see_a_freeing_and_an_administrator_cancels_it(open_app: Callable[..., Actor]) -> None:
+    ines = open_app("A").sign_in("ines")
+    omar = open_app("B").sign_in("omar")
+    year = finish_first_year(ines)
+    ines.run(ines.page.session.send(YearFilesFree(year.id, (bytes(12),)), label=""))
+    (wait,) = ines.run(ines.page.session.query(list_waits))
+    notice = omar.window.shell.waiting_changes
+    omar.wait_until(lambda: f"Ines Dahl is removing the work of {year.name}" in notice.text())
+    ines.press("header.waiting_changes")
+    ines.press(f"waiting_changes.cancel_{wait.wait}")
+    omar.wait_until(lambda: not notice.text())
+
+
+def test_reopening_a_term_asks_for_the_passphrase_every_time(open_app: Callable[..., Actor]) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.page.session
+    ines.run(define_terms(session))
+    ines.press("nav.school_settings")
+    for _attempt in range(2):
+        ines.run(close_terms(session, ines.run(load_terms(session))[:1]))
+        ines.press("settings.reopen_term")
+        ines.press("reopen_term.ok", settle=False)
+        ines.press("reauthenticate.cancel")
+        assert ines.run(load_closed_terms(session))
+        ines.press("reopen_term.ok", settle=False)
+        ines.reauthenticate()
+        ines.wait_until_closed("reopen_term")
+        assert not ines.run(load_closed_terms(session))
 
 
 def test_each_copy_keeps_its_own_drive_while_drives_come_and_go(

@@ -205,6 +205,7 @@ def test_computers_page_shows_status_and_creates_provisioning_file(ines: Actor, 
     ines.press("machines.provision", settle=False)
     ines.press("provisioning.ok", settle=False)
     ines.choose_file(tmp_path / "provision.json")
+    ines.reauthenticate()
     ines.wait_until_closed("provisioning")
     assert json.loads((tmp_path / "provision.json").read_text())["seeds"]
 

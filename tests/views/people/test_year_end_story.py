@@ -197,14 +197,18 @@ def issue_grades(omar: Actor) -> None:
 def end_year(ines: Actor) -> None:
     ines.press("nav.school_settings")
     ines.press("settings.close_term")
-    accept(ines, "close_term")
+    ines.press("close_term.ok", settle=False)
+    ines.reauthenticate()
+    ines.wait_until_closed("close_term")
     ines.wait_for_text("Term 1 (This year) is closed")
     ines.press("nav.people")
     ines.press("people.next_year")
     assert ["Next, Term 2: 1 term grade not issued"] in read_table(ines, "next_year.unfinished")
     ines.press("next_year.start", settle=False)
     assert "cannot be opened again" in ines.visible_text(ines.dialog("start_year"))
-    accept(ines, "start_year")
+    ines.press("start_year.ok", settle=False)
+    ines.reauthenticate()
+    ines.wait_until_closed("start_year")
     ines.wait_until(lambda: " is ready" in ines.visible_text(ines.page))
 
 

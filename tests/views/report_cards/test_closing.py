@@ -57,7 +57,8 @@ def test_from_the_schools_scale_to_a_resit(open_app, tmp_path: Path) -> None:
     ines.wait_for_text("Grades not issued yet")
     ines.wait_for_text("still change those totals")
     assert "not weighted by term" in ines.visible_text(ines.dialog("close_term"))
-    ines.press("close_term.ok")
+    ines.press("close_term.ok", settle=False)
+    ines.reauthenticate()
 
     omar.wait_for_text("The term is closed.")
     assert omar.find("term_grades.grade").isReadOnly()

@@ -182,6 +182,7 @@ def test_a_machine_is_tagged_and_untagged_as_gpu_host(open_app) -> None:
         assert find_label_problems(dialog) == []
         assert ("will run the tutor" in ines.visible_text(dialog)) is tagged
         ines.press("machines.gpu_ask.ok", settle=False)
+        ines.reauthenticate()
         ines.wait_until(
             lambda tagged=tagged: (
                 next(row for row in table.rows.rows if row.machine == number).gpu_host is tagged

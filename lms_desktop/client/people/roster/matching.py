@@ -152,6 +152,9 @@ class AccountMatcher:
         if not classes:
             is_leaver = account.person in self._year.promoted
             return not is_leaver and (has_username or account.person not in self._year.earlier_members)
+        is_class_absent = bool(entry.classes) and classes.isdisjoint(self._covered)
+        if is_class_absent and account.person in self._year.promoted and not self._regroups:
+            return False  # Her class may have left, although it was moved up, as in a school with one level.
         if has_username or classes.issuperset(entry.classes):
             return True
         if self._regroups:  # A newcomer to 7A can have the name of someone who is leaving 12A.
