@@ -41,7 +41,7 @@ OTHER_TABLES = {
     "Bookkeeping about what is exported": """
         seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
         promotions declared_bytes""",
-    "About waiting periods": "waits wait_witnesses file_listings listed_courses",
+    "Waiting or restorable": "unpublished_items waits wait_witnesses file_listings listed_courses",
     "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan

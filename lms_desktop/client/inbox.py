@@ -57,7 +57,7 @@ from lms_desktop.school.people.recovery_kit import (
     list_kit_events,
 )
 from lms_desktop.school.revisions import list_edit_conflicts
-from lms_desktop.school.submissions.partners import list_unconfirmed_partners
+from lms_desktop.school.submissions.partners import list_partner_withdrawals, list_unconfirmed_partners
 from lms_desktop.school.submissions.receipt_verification import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -339,12 +339,17 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
 async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
     """Return an item per assignment that the student has not opened yet, or must resubmit."""
     unseen = await load_unseen_assignments(session, outstanding)
+    withdrawals = await session.query(list_partner_withdrawals, session.person.number)
+    withdrawn = {row.assignment: row.withdrawn for row in withdrawals}
     returned: list[InboxItem] = []
     new: list[InboxItem] = []
     for row in outstanding:
         if row.needs_resubmission:
             title = _("Resubmission requested: “{title}”")
             timestamp = row.released_at or 0
+        elif row.assignment in withdrawn:
+            title = _("Your partner unsubmitted “{title}”")
+            timestamp = withdrawn[row.assignment]
         elif row.assignment in unseen:
             title = _(row.kind.wording.announcement)
             timestamp = unseen[row.assignment]
@@ -352,8 +357,8 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
             continue
         kind = InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
         title = title.format(title=row.title)
-        key = (kind, row.assignment, row.submission)
-        items = returned if row.needs_resubmission else new
+        key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
+        items = returned if row.needs_resubmission or row.assignment in withdrawn else new
         item = InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course)
         items.append(replace(item, is_voluntary=row.facts(timestamp).is_voluntary))
     assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
@@ -186,8 +186,7 @@ class Session:
         """Called by `check_access` with the reason. A window replaces it, to save unsent input first."""
         self.confirm_commands: Callable[[Sequence[Command]], Awaitable[None]] = _send_without_asking
         """Awaited before commands are signed. A window replaces it, to apply `passphrase_policy`."""
-        self._is_access_check_due = False
-        self._defers_access_checks = False
+        self._is_access_check_due = self._defers_access_checks = False
         self._client_session = random_bytes(CLIENT_SESSION_BYTES)
         self._seq = 0
         self._write_lock = asyncio.Lock()

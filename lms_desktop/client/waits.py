@@ -3,9 +3,8 @@
 from dataclasses import dataclass
 
 from lms_desktop.client.batch import commit
-from lms_desktop.client.formatting import format_formal_date
 from lms_desktop.client.session import Session
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, format_formal_date
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import get_person
 from lms_desktop.school.waits import WaitCancel, WaitKind, WaitRow, list_cancellable_waits, list_waits
@@ -50,7 +49,9 @@ async def _describe(session: Session, wait: WaitRow) -> str:
         case WaitKind.KIT:
             text = _("{name} printed a new recovery kit. It will replace the old one, not before {date}.")
         case WaitKind.PROBATION:
-            text = _("The recovery kit appointed {name}, who is a provisional administrator until at least {date}.")
+            text = _(
+                "The recovery kit appointed {name}, who is a provisional administrator until at least {date}."
+            )
             (person,) = await session.query(get_person, wait.subject)
             name = person.name
     day = to_local(wait.not_before, session.zone).date()

@@ -11,6 +11,7 @@ from lms_desktop.school import (
 )
 from lms_desktop.school.attendance import attendance, lesson_end  # noqa: F401
 from lms_desktop.school.audit import audit, held_changes, personal_data, rejections, retention  # noqa: F401
+from lms_desktop.school.audit import decisions as review_decisions  # noqa: F401
 from lms_desktop.school.cohorts import cohorts, deactivation, membership_dates  # noqa: F401
 from lms_desktop.school.courses import (
     announcements,  # noqa: F401

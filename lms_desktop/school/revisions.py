@@ -55,6 +55,11 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     conflicting INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_revisions_position ON school_revisions (position, manifest);
+CREATE TABLE IF NOT EXISTS school_unpublished_items (
+    item INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    item_type TEXT NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_revisions_item ON school_revisions (item);
 CREATE INDEX IF NOT EXISTS school_revisions_conflicting ON school_revisions (author) WHERE conflicting;
 """)
@@ -194,14 +199,15 @@ class RevisionRow(Row, Generic[C]):
 
 @query
 def list_revisions(db: Database, item: int) -> list[RevisionRow[msgspec.Raw]]:
-    """Return all revisions of an item with their content still encoded, newest first."""
+    """Return all revisions of a published item with their content still encoded, newest first."""
     cursor = db.execute(
         """
         SELECT r.*, p.name, row_number() OVER (ORDER BY r.position) AS number,
             r.position = (SELECT max(c.position) FROM school_revisions c
                 WHERE c.item = r.item AND NOT c.conflicting) AS current
         FROM school_revisions r JOIN school_people p ON p.person = r.author
-        WHERE r.item = ? ORDER BY r.position DESC
+        WHERE r.item = ? AND r.item NOT IN (SELECT item FROM school_unpublished_items)
+        ORDER BY r.position DESC
         """,
         (item,),
     )

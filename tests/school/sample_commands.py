@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.attendance.lesson_end import LessonEnd
 from lms_desktop.school.audit.audit import Checkpoint, Purge
+from lms_desktop.school.audit.decisions import DecisionUndo
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss, UnsentWorkReport
 from lms_desktop.school.audit.retention import RetentionSet
@@ -302,6 +303,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     AssignmentClose: STAFF,
     DraftSave: STAFF,
     DraftDelete: STAFF,
+    DecisionUndo: STAFF,
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
     PartnerName: STUDENT,
@@ -555,6 +557,7 @@ def _build_scenario() -> Scenario:
         PartnerName(closed, classmate),
         PartnerDecide(closed, held, classmate),
         SubmissionDismiss(rejected),
+        DecisionUndo(course, 1),
         HeldChangesDecide(course, (rejected,), False),
         RejectionSeen(rejected),
         UnsentWorkReport(assignment, START),

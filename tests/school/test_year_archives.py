@@ -215,3 +215,45 @@ def test_a_reopened_year_can_be_neither_freed_nor_deleted(school: School) -> Non
     assert school.sweep() == {"scan", "thumbnail"}
     assert school.world.reject(ADMIN, command) is Outcome.YEAR_NOT_FINISHED
     assert school.world.reject(ADMIN, CalendarSave(removed=(YEAR, NEXT_YEAR))) is Outcome.YEAR_HAS_ARCHIVE
+
+
+def test_files_stay_until_the_wait_has_ended_and_this_node_has_counted_it(school: School) -> None:
+    school.scan()
+    school.list_everything()
+    assert school.sweep() == {"scan", "thumbnail"}
+    assert encrypted_blob_sizes(school.world.db, 0)
+    school.world.pass_wait()
+    school.has_waited = False
+    assert school.sweep() == {"scan", "thumbnail"}
+    school.has_waited = True
+    assert not school.sweep()
+
+
+def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_there(school: School) -> None:
+    world = school.world
+    school.scan()
+    world.accept(ADMIN, CourseArchive(school.room.course, True))
+    school.free_everything(NEXT_YEAR)
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
+    world.accept(ADMIN, CourseSetYears(school.room.course, (NEXT_YEAR,)))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR))
+    assert school.sweep() == {"scan", "thumbnail"}
+    assert encrypted_blob_sizes(world.db, 0)
+    assert linked_blob_sizes(world.db, 0)
+    session: Any = school
+    assert len(asyncio.run(list_year_files(session, NEXT_YEAR)).archivable) == 2
+
+
+def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: School) -> None:
+    world = school.world
+    resit = school.submission("resit")
+    school.free_everything()
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    world.accept(school.room.ann, resit)
+    school.free_everything()
+    world.accept(ADMIN, CourseArchive(school.room.course, True))
+    assert school.sweep() == {"resit"}
+    files = school.free_everything().files
+    world.accept(ADMIN, YearFilesAttach(NEXT_YEAR, files))
+    assert not school.sweep()

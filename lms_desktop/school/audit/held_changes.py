@@ -99,10 +99,10 @@ def _apply_held_changes_decide(db: Database, command: HeldChangesDecide, ctx: Co
     reject_keyless_staff(db, command.course, ctx)  # They would discard grades that they cannot read.
     review = Review.ACCEPTED if command.is_accepted else Review.DISCARDED
     sql = f"""
-        UPDATE school_rejections SET review = ?, is_seen = (? OR author = ?)
+        UPDATE school_rejections SET review = ?, is_seen = (? OR author = ?), decision = ?
         WHERE rejection IN {id_list_sql(command.changes)} AND course = ? AND review = {Review.UNDECIDED:d}
         RETURNING position"""
-    decided = db.execute(sql, (review, command.is_accepted, ctx.author, command.course)).fetchall()
+    decided = db.execute(sql, (review, command.is_accepted, ctx.author, ctx.index, command.course)).fetchall()
     return RuleResult(
         (command.course, len(decided), command.is_accepted),
         Changes.GRADES | Changes.PROGRESS,

@@ -100,6 +100,8 @@ CREATE TABLE IF NOT EXISTS school_rejections (
     is_seen INTEGER NOT NULL DEFAULT 0,
     is_dismissed INTEGER NOT NULL DEFAULT 0,
     review INTEGER NOT NULL DEFAULT 0,
+    decision INTEGER NOT NULL DEFAULT 0,
+    was_held INTEGER NOT NULL DEFAULT 0,
     {ORIGIN_COLUMNS},
     PRIMARY KEY (position)
 );
@@ -110,7 +112,8 @@ CREATE INDEX IF NOT EXISTS school_rejections_course ON school_rejections (course
 """)
 """In ``school_rejections``, ``rejection`` is the rejected command's record ID.
 
-``student`` is the student whom the command is about. An ID that does not apply is 0.
+``student`` is the student whom the command is about. An ID that does not apply is 0. ``decision`` is the log
+index of its dismissal or review, and ``was_held`` says whether its files could be accepted until then.
 """
 
 
@@ -283,13 +286,15 @@ def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: Com
     )
     require_staff_for_student(db, course, student, ctx)
     sql = f"""
-        UPDATE school_rejections AS j SET is_dismissed = 1, is_seen = 0
+        UPDATE school_rejections AS j SET is_dismissed = 1, is_seen = 0,
+        decision = :decision, was_held = EXISTS (
+            SELECT 1 FROM school_submissions w WHERE w.submission = j.rejection AND w.rejection AND w.held)
         WHERE student = :student AND assignment = :assignment AND position <= :position
             AND (position = :position OR :covers OR NOT {_IS_KEPT})
             AND {_IS_STUDENT_WORK} AND {_IS_UNACCEPTED} AND NOT is_dismissed
         RETURNING rejection"""
     values = {"student": student, "assignment": assignment, "position": position}
-    dismissed = db.execute(sql, {**values, "covers": covers_earlier_files}).fetchall()
+    dismissed = db.execute(sql, {**values, "covers": covers_earlier_files, "decision": ctx.index}).fetchall()
     db.executemany("UPDATE school_submissions SET held = 0 WHERE submission = ? AND rejection", dismissed)
     return RuleResult(
         (command.submission,),

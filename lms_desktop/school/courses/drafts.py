@@ -22,6 +22,7 @@ from lms_desktop.school.courses.plan import clear_plan_record, require_plan_id, 
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
+    ContentState,
     EncryptedItem,
     EncryptedRow,
     ItemPlaintext,
@@ -30,12 +31,13 @@ from lms_desktop.school.encrypted_items import (
     is_live_sql,
     item_eraser,
     join_item,
+    remove_item,
     require_new_item,
     store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import add_first_revision
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -346,17 +348,20 @@ def find_assignment(db: Database, assignment: int) -> tuple[int, int] | None:
 
 def _delete_draft(db: Database, draft: int) -> None:
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
-    discard_item(db, draft)
+    remove_item(db, draft)
     clear_plan_record(db, draft)
 
 
 def _unpublish(db: Database, item_type: str, item: int | None) -> None:
-    """Delete a published item with its revisions and the records of who has read it.
+    """Delete a published item and the records of who has read it. Its revisions stay, to be restored.
 
     For a quiz, also delete the lists of admitted students and withdrawn questions.
     """
+    is_quiz = select_int(db, "SELECT count(quiz) FROM school_assignments WHERE assignment = ?", (item,))
+    sql = f"""INSERT INTO school_unpublished_items
+        SELECT {item_type}, course, ? FROM school_{item_type}s WHERE {item_type} = ?"""
+    db.execute(sql, ("quiz" if is_quiz else item_type, item))
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
-    db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
     for table in ("assignments_seen", "sittings", "withdrawn_items", "quiz_changes"):
         db.execute(f"DELETE FROM school_{table} WHERE assignment = ?", (item,))
     db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
@@ -448,6 +453,7 @@ def publish_to_course(
     if draft is not None:
         stable_id = _carry_over(db, course, draft.draft, item)
         _delete_draft(db, draft.draft)
+        discard_item(db, draft.draft)  # Otherwise every published file would be stored twice.
         lift_embargo(db, draft.secret)
     if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
         set_plan_record(db, course, plan_id, item, is_section=is_section)
@@ -503,6 +509,38 @@ FROM school_drafts d JOIN school_people p ON p.person = d.author {join_item("d.d
 def list_drafts(db: Database, course: int) -> list[DraftRow]:
     """Return a course's drafts in the order in which they were saved."""
     return fetch_rows(DraftRow, db.execute(_DRAFTS + "WHERE d.course = ? ORDER BY d.position", (course,)))
+
+
+@query
+def list_removed_drafts(db: Database, course: int) -> list[DraftRow]:
+    """Return a course's replaced and deleted drafts, except erased ones, oldest first."""
+    sql = f"""
+        SELECT d.*, {ITEM_COLUMNS}, d.item AS draft, d.item AS stable_id, p.name AS author_name,
+            0 AS conflicting, NULL AS scheduled_at
+        FROM school_items d JOIN school_people p ON p.person = d.author {join_item("d.item")}
+        WHERE d.student = 0 AND d.course = ? AND d.type = ? AND d.state = ? ORDER BY d.position"""
+    cursor = db.execute(sql, (course, DraftContent.TYPE, ContentState.REMOVED))
+    return fetch_rows(DraftRow, cursor, lambda _row: {"wrapped_keys": ()})
+
+
+class UnpublishedRevisionRow(Row):
+    """A revision of an unpublished assignment, material, section or announcement, still encoded."""
+
+    item_type: str
+    content: bytes
+    author_name: str
+    timestamp: int
+
+
+@query
+def list_unpublished_revisions(db: Database, course: int) -> list[UnpublishedRevisionRow]:
+    """Return the revisions of a course's unpublished items, except quizzes and erased ones, oldest first."""
+    sql = """
+        SELECT u.item_type, r.content, r.timestamp, p.name AS author_name FROM school_unpublished_items u
+        CROSS JOIN school_revisions r ON r.item = u.item JOIN school_people p ON p.person = r.author
+        WHERE u.course = ? AND u.item_type <> 'quiz'
+            AND r.position NOT IN (SELECT position FROM school_erased) ORDER BY r.position"""
+    return fetch_rows(UnpublishedRevisionRow, db.execute(sql, (course,)))
 
 
 def list_due_drafts(db: Database, now: int) -> list[DraftRow]:

@@ -246,6 +246,25 @@ def list_partners(db: Database, assignment: int, student: int) -> list[PartnerRo
     return fetch_rows(PartnerRow, db.execute(sql, (assignment, student)))
 
 
+class PartnerWithdrawalRow(Row):
+    """An assignment whose shared work was unsubmitted at ``withdrawn`` (Unix ms)."""
+
+    assignment: int
+    withdrawn: int
+
+
+@query(remote=Remote("student", rows=Scope.ASSIGNMENT))
+def list_partner_withdrawals(db: Database, student: int) -> list[PartnerWithdrawalRow]:
+    """Return the assignments in which a confirmed partner has no work, because the submitter withdrew it."""
+    sql = f"""
+        SELECT t.assignment, max(s.withdrawn) AS withdrawn FROM school_submission_status t
+        CROSS JOIN school_partners w ON w.assignment = t.assignment AND w.partner = t.student
+        CROSS JOIN school_submissions s ON s.assignment = w.assignment AND s.student = w.submitter
+        WHERE t.student = ? AND t.submission IS NULL AND w.{_IS_CONFIRMED} AND s.withdrawn NOT NULL
+        GROUP BY t.assignment"""
+    return fetch_rows(PartnerWithdrawalRow, db.execute(sql, (student,)))
+
+
 class UnconfirmedPartnersRow(Row):
     """How many partners await a decision in an assignment. ``submitter`` has named one of them."""
 

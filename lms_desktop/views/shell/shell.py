@@ -165,8 +165,7 @@ class Shell(QWidget):
         self._status_is_edited = False
         self._replica_count = 0
         self._has_quorum = True
-        self._is_removed = False
-        self._has_lost_entries = False
+        self._is_removed = self._has_lost_entries = False
         self._pages = QStackedWidget()
         self.sidebar = Sidebar(session.school, session.person.role, self.navigate)
         self._header = self._build_header()

@@ -501,7 +501,7 @@ def _plan_next_year(text: str) -> RosterPlan:
     return plan_import(_table(text), RosterOptions(Role.STUDENT), CLUSTER, accounts, year)
 
 
-@pytest.mark.parametrize("row", ["John,,7A", "John,john,7A", "John,,", "Ben,,7A"])
+@pytest.mark.parametrize("row", ["John,,7A", "John,john,7A", "John,,", "Ben,,7A", "Ben,ben,7A"])
 def test_row_without_an_id_that_contradicts_the_rollover_is_uncertain(row: str) -> None:
     plan = _plan_next_year(f"name,login,class\n{row}")
     assert len(plan.unconfirmed) == 1

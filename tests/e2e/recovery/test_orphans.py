@@ -208,7 +208,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
         *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey"),
         *("KitRegister", "KitRevoke", "AdministratorAppoint", "CourseRepairKeys"),
-        *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen"),
+        *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen", "DecisionUndo"),
         *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),
         *("ClassTeachersSet", "RecordsKeeperSet", "RosterCheck"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),

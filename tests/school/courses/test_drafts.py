@@ -170,7 +170,7 @@ def test_unpublishing_turns_item_into_draft(classroom: Classroom) -> None:
         classroom.assignment
     ]
     assert materials.list_materials(world.db, course, classroom.ann) == []
-    assert materials.material_manifests(world.db) == [], "its blob is no longer replicated"
+    assert materials.material_manifests(world.db), "its blob stays, so that it can be restored"
     assert announcements.list_announcements(world.db, classroom.instructor, course) == []
     expected = "Tess Teacher unpublished “No class” in “History”."
     assert world.audit(1)[0].message == expected

@@ -14,6 +14,7 @@ from lms_desktop.school.submissions.partners import (
     MAX_PARTNERS,
     PartnerDecide,
     PartnerName,
+    list_partner_withdrawals,
     list_partners,
     list_possible_partners,
 )
@@ -134,3 +135,15 @@ def test_names_are_listed_only_for_those_who_need_them(classroom: Classroom, pos
     assert not list_possible_partners(db, classroom.assignment, classroom.ann)
     assert not list_possible_partners(db, poster.id, classroom.outsider)
     assert not list_partners(db, poster.id, poster.enrol("cy"))
+
+
+def test_a_confirmed_partner_is_told_until_unsubmitted_work_returns(
+    classroom: Classroom, poster: Poster
+) -> None:
+    db = poster.world.db
+    poster.world.accept(classroom.ann, SubmissionWithdraw(poster.work))
+    assert not list_partner_withdrawals(db, classroom.bo)
+    poster.decide()
+    assert [row.assignment for row in list_partner_withdrawals(db, classroom.bo)] == [poster.id]
+    poster.submit(classroom.ann)
+    assert not list_partner_withdrawals(db, classroom.bo)

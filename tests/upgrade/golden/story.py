@@ -95,6 +95,7 @@ from lms_desktop.protocol.local import GetIdentity, ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.audit.decisions import DecisionUndo, list_decisions
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode
@@ -404,6 +405,9 @@ class Story:
             each for each in await rejections.load_author_notices(self.mia) if each.row.assignment == closed
         ]
         await rejections.dismiss_submission(self.staff, notice.row.rejection)
+        await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
+        decision = (await self.staff.query(list_decisions, self.course))[-1].decision
+        await self.staff.send(DecisionUndo(self.course, decision), label="")
         await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
         await rejections.clear_notice(self.mia, notice.row.rejection)
         await rejections.report_unsent_work(self.mia, closed, now)

@@ -136,6 +136,7 @@ def test_the_office_needs_few_clicks(
     ines.wait_until_closed("next_teachers")
     mouse.press("next_year.start")
     mouse.press("start_year.ok")
+    ines.reauthenticate()  # The keyboard is enough for this.
     ines.wait_for_text("is ready")
     mouse.press("nav.people")
     mouse.press("people.import")
