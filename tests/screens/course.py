@@ -29,6 +29,7 @@ from lms_desktop.views.courses.dialogs import (
 )
 from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
+from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
@@ -146,6 +147,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
         "staff-dialog": StaffDialog(window, context, course, lambda: None),
         "group-dialog": GroupDialog(window, context, page, page.groups[0], lambda: None),
         "copy-dialog": CopyCourseDialog(window, context, course, lambda _created: None),
+        "removed-items": RemovedItemsDialog(window, context, course),
         "versions-material": VersionHistoryDialog(window, context, Material, material.material),
         "announcement-dialog": AnnouncementDialog(window, context, course, announcement, lambda: None),
     }

@@ -24,6 +24,7 @@ from lms_desktop.views.courses.dialogs import (
 from lms_desktop.views.courses.material_dialogs import EditFilesDialog, LinkDialog, MaterialFilesDialog
 from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
+from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.machines.kit_registration import RegisterKitDialog, RevokeKitDialog
@@ -162,6 +163,10 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
     "copy": (
         "omar",
         lambda a: CopyCourseDialog(a.window, a.page.context, load_course(a).row.course, lambda _: None),
+    ),
+    "removed items": (
+        "omar",
+        lambda a: RemovedItemsDialog(a.window, a.page.context, load_course(a).row.course),
     ),
     "material versions": (
         "omar",

@@ -18,6 +18,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.dialogs import CopyCourseDialog, CourseDialog
+from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.rollover.course_setup import PendingCopyBanner
 from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
 from lms_desktop.views.widgets.common import (
@@ -126,6 +127,7 @@ class CoursePage(Page):
                 _("&Copy course ..."): self._copy_course,
                 _("&Import course ..."): self._import_course,
                 _("E&xport course ..."): self._export_course,
+                _("Re&moved items ..."): lambda: RemovedItemsDialog(self, context, self._course).open(),
                 _("&Archive or unarchive ..."): self._archive_course,
             },
         )
