@@ -39,6 +39,8 @@ MIN_RUN_PER_DAY_MS: Final = 3_600_000
 MIN_DAY_LENGTH_MS: Final = 20 * 3_600_000
 MAX_CREDIT_PER_DAY_MS: Final = 3 * DAY
 STEP_INTERVAL_S: Final = 1.0
+IDLE_INTERVAL_S: Final = 300.0
+"""How often an idle counter looks for waits that arrived without an event, as in a snapshot."""
 MAX_STEP_MS: Final = 5_000
 """A longer pause between two steps means that the computer was asleep."""
 SAVE_INTERVAL_MS: Final = 300_000
@@ -162,7 +164,9 @@ class WaitCounter:
             self._woken.clear()
             try:
                 if not await self.step():
-                    await self._woken.wait()
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(IDLE_INTERVAL_S):
+                            await self._woken.wait()
                     continue
             except sqlite3.Error:
                 _log.exception("could not read the waiting periods; will retry")
