@@ -139,6 +139,44 @@ def test_newer_backup_with_shorter_log_does_not_displace_others(tmp_path: Path) 
     folders.verify_backup(written, check_progress, RECOVERY)
 
 
+def test_damaged_backups_displace_only_each_other_and_expire_after_a_repair(tmp_path: Path) -> None:
+    school = source_with_files()
+
+    def next_backup(*, is_damaged: bool, keep: int = 2) -> Path:
+        school.next_day()
+        school.add_file(len(school.rows))
+        school.is_damaged = is_damaged
+        return back_up(tmp_path, school, keep=keep).path
+
+    def remaining() -> list[Path]:
+        return sorted(tmp_path.glob("share/*/*.list"))
+
+    good = [next_backup(is_damaged=False, keep=3) for _ in range(3)]
+    damaged = [next_backup(is_damaged=True) for _ in range(4)]
+    assert remaining() == good + damaged[-2:]
+    assert_contains(damaged[-1], school)
+    assert folders.latest_backup(tmp_path / "share") == good[-1]
+    for path in good:
+        folders.verify_backup(path, check_progress, RECOVERY)
+    with pytest.raises(CorruptBackupError, match="damaged records"):
+        folders.verify_backup(damaged[-1], check_progress)
+
+    repaired = next_backup(is_damaged=False)
+    assert remaining() == [good[-1], damaged[-1], repaired]
+    latest = next_backup(is_damaged=False)
+    assert remaining() == [repaired, latest]
+
+
+def test_verification_with_the_key_recomputes_the_hash_chain(tmp_path: Path) -> None:
+    school = source_with_files()
+    header = school.header
+    school.rows[1] = replace(school.rows[1], payload=b"altered")
+    path = back_up(tmp_path, school).path
+    path.write_bytes(layout.encode_index(header, folders.read_index(path).parts, school.key))
+    with pytest.raises(CorruptBackupError, match="damaged records"):
+        folders.verify_backup(path, check_progress, RECOVERY)
+
+
 def test_only_backup_is_never_pruned(tmp_path: Path) -> None:
     written = back_up(tmp_path, source_with_files(), keep=1)
     assert folders.latest_backup(tmp_path / "share") == written.path
@@ -380,7 +418,7 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
     school = source_with_files()
     written = back_up(tmp_path, school)
     newer = written.path.with_name("backup-20990101T000000Z-00000000.list")
-    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 2", b"LMS backup 4", 1))
+    newer.write_bytes(written.path.read_bytes().replace(b"LMS backup 4", b"LMS backup 5", 1))
     stray = next(iter(parts_in(tmp_path))).with_name("ab" * 32)
     stray.write_bytes(b"a part of the newer one")
     school.next_day()
@@ -391,6 +429,27 @@ def test_parts_of_a_newer_formats_backups_are_left_alone(tmp_path: Path) -> None
         folders.read_index(newer)
     with pytest.raises(UnsupportedBackupFormatError, match=f"Install version {school.header.program} or"):
         folders.latest_backup(newer.parent)
+
+
+@pytest.mark.parametrize("cluster_id", [CLUSTER, bytes(32)], ids=["same folder", "own folder"])
+def test_backup_of_an_unpublished_version_is_refused_and_left_untouched(
+    tmp_path: Path, cluster_id: bytes
+) -> None:
+    share = tmp_path / "share"
+    old = folders.school_folder(share, cluster_id)
+    files = {
+        old / "backup-20200101T000000Z-00000000.list": b"LMS backup 2 0.3.0\nindex",
+        folders.part_path(old, bytes(32)): b"part",
+    }
+    for path, content in files.items():
+        path.parent.mkdir(parents=True)
+        path.write_bytes(content)
+    with pytest.raises(UnsupportedBackupFormatError, match="08595511"):
+        folders.latest_backup(share)
+    assert "08595511" in str(folders.list_backups(share)[0].problem)
+    written = back_up(tmp_path, source_with_files(), keep=1)
+    assert folders.latest_backup(share) == written.path
+    assert {path: path.read_bytes() for path in files} == files
 
 
 def write(path: Path) -> None:
