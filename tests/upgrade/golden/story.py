@@ -31,6 +31,7 @@ from lms_desktop.client.class_teachers import clear_class_teachers, set_class_te
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
+from lms_desktop.client.courses.key_rotation import load_next_number
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
@@ -95,6 +96,7 @@ from lms_desktop.protocol.local import GetIdentity, ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.audit.decisions import DecisionUndo, list_decisions
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode
@@ -406,6 +408,9 @@ class Story:
         ]
         await rejections.dismiss_submission(self.staff, notice.row.rejection)
         await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
+        decision = (await self.staff.query(list_decisions, self.course))[-1].decision
+        await self.staff.send(DecisionUndo(self.course, decision), label="")
+        await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
         await rejections.clear_notice(self.mia, notice.row.rejection)
         await rejections.report_unsent_work(self.mia, closed, now)
 
@@ -700,7 +705,7 @@ class Story:
         broken = create_key_generation(
             nia.cluster_id,
             choir,
-            2,
+            await load_next_number(nia, 1),
             {nia.person.number: own},
             own,
             EncryptionKey.generate(),

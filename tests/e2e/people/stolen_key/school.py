@@ -94,6 +94,7 @@ def load_original(templates: Templates) -> Iterator[Original]:
                 envelope = Envelope.parse(decode_payload(payloads[index])[0])
                 commands.append(decode(rules.COMMAND_SPECS[envelope.kind].command, envelope.body))
         recovery_key = read_recovery_key(school.folder / "recovery-kit.pdf")
+        storage.db.commit()  # SQLite does not copy a database during a write.
         yield Original(storage.db, Genesis.parse(payloads[1]), status, commands, keys, recovery_key)
 
 
