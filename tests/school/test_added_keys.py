@@ -5,12 +5,16 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.discussions.keys import list_topic_keys
+from lms_desktop.school.discussions.listing import list_unshared_versions
+from lms_desktop.school.discussions.posts import TopicPostShare
 from lms_desktop.school.encrypted_items import MAX_EARLIER_KEYS, WrappedKey, key_candidates
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap, list_doubtful_items
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, key_generation_of
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from tests.school.discussions.debate import Debate
 from tests.school.first_week import reset_person_keys
 from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, seed
@@ -113,3 +117,17 @@ def test_only_a_reset_gives_back_the_quota_that_a_key_used(
         reset_person_keys(world, author, f"again {author}")
         world.accept(author, command)
         assert world.reject(author, command) is Outcome.QUOTA_EXCEEDED
+
+
+def test_a_discussions_doubtful_keys_are_shared_again(classroom: Classroom) -> None:
+    world = classroom.world
+    debate = Debate(classroom)
+    share = TopicPostShare(debate.topic, debate.version_keys(debate.post(classroom.ann)))
+    world.accept(classroom.instructor, share)
+    change_passphrase(classroom, classroom.instructor)
+    assert list_unshared_versions(world.db, debate.topic, classroom.instructor)
+    world.accept(classroom.instructor, share)
+    assert not list_unshared_versions(world.db, debate.topic, classroom.instructor)
+    debate.share_key(classroom.ann)
+    (key,) = list_topic_keys(world.db, debate.topic, classroom.instructor)
+    assert key.doubtful_holders == (classroom.bo,)

@@ -30,16 +30,14 @@ from lms_desktop.school.discussions.posts import TopicPostApprove, TopicPostShar
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, Role
-from lms_desktop.school.schema import without_content
 from tests.school.discussions.debate import Debate
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import (
     ADMIN,
     DAY,
     PERMIT_SECRET,
     START,
     Classroom,
-    World,
-    apply,
     fake_encrypted_item,
     make_generation,
     make_override,
@@ -271,13 +269,9 @@ def test_erased_posts_replay_from_their_tombstones_and_fence_off_waiting_ones(ro
     world.accept(room.instructor, TopicPostApprove(debate.topic, debate.version_keys(edit)))
     entries = tuple(row.position for row in list_erasable_entries(world.db, room.ann) if row.own)
     assert len(entries) == 2
-    before_purge = [*world.log]
     world.accept(ADMIN, Purge(entries, "Asked", room.ann))
 
-    replica = World(genesis=world.genesis)
-    for applied in before_purge:
-        command = without_content(applied.command) if applied.context.index in entries else applied.command
-        assert apply(replica.db, command.KIND, command.body(), applied.context) == applied.result
+    replica = replay_with_tombstones(world, entries)
     for table in ("school_items", "school_item_recipients", "school_topic_posts"):
         assert replica.tables()[table] == world.tables()[table]
     assert world.reject(room.ann, debate.make_post()) is Outcome.WRITTEN_BEFORE_ERASURE
