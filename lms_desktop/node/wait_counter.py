@@ -209,7 +209,7 @@ class WaitCounter:
             if count.is_complete and name == STORAGE_MARKER:
                 self._unwritten.discard(name)
                 with contextlib.suppress(OSError):
-                    await asyncio.to_thread((self._folder / name).unlink)
+                    await asyncio.to_thread(filesystem.remove, self._folder / name)
             elif count.is_complete:
                 self._unwritten.add(name)
         if names and monotonic_ms - self._saved_at >= SAVE_INTERVAL_MS:
