@@ -143,13 +143,14 @@ def describe_stored_files(db: Database, course: int) -> list[tuple[bytes, str | 
                 WHERE a.course = :course AND f.assignment IN (a.assignment, a.stable_id)) AS title,
                 (SELECT name FROM school_people WHERE person = f.student) AS name
             FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES}) f
+            WHERE {archive_year_sql("f.manifest", ":course", "f.position")} IS NULL
             UNION SELECT manifest, NULL, NULL FROM school_images WHERE course = :course
             UNION SELECT quiz_manifest, title, NULL
             FROM school_assignments JOIN school_revisions USING (revision) WHERE course = :course
             UNION SELECT manifest, title, NULL FROM school_revisions WHERE item IN (
                 SELECT material FROM school_materials WHERE course = :course
                 UNION ALL SELECT assignment FROM {_ASSIGNMENTS})
-        ) WHERE manifest <> zeroblob(32) AND {archive_year_sql("manifest")} IS NULL ORDER BY title, name"""
+        ) WHERE manifest <> zeroblob(32) ORDER BY title, name"""
     return db.execute(sql, {"course": course}).fetchall()
 
 
