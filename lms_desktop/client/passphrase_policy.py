@@ -14,8 +14,21 @@ from lms_desktop.school.courses.key_holders import CourseRepairKeys
 from lms_desktop.school.gradebook.calendar import YearFinish
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import GuestTokenAdd, MachineUpdate, TokenAdd, list_machines
-from lms_desktop.school.people.people import PersonAdd, PersonInvite, PersonRow, PersonSetActive, PersonSetRole, get_person
-from lms_desktop.school.report_cards.class_teachers import ClassTeachersClear, ClassTeachersSet, RecordsKeeperSet
+from lms_desktop.school.paper.placements import PileDelete
+from lms_desktop.school.people.people import (
+    PersonAdd,
+    PersonInvite,
+    PersonRow,
+    PersonSetActive,
+    PersonSetRole,
+    get_person,
+)
+from lms_desktop.school.people.recovery_kit import KitRegister, KitRevoke
+from lms_desktop.school.report_cards.class_teachers import (
+    ClassTeachersClear,
+    ClassTeachersSet,
+    RecordsKeeperSet,
+)
 from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
 from lms_desktop.school.schema import Command
 from lms_desktop.school.year_archives import YearFilesFree
@@ -32,7 +45,9 @@ async def _adds_staff(session: Session, commands: Sequence[PersonAdd]) -> bool:
     return any(command.role is not Role.STUDENT for command in commands)
 
 
-async def _load_people(session: Session, commands: Sequence[PersonInvite | PersonSetActive]) -> list[PersonRow]:
+async def _load_people(
+    session: Session, commands: Sequence[PersonInvite | PersonSetActive]
+) -> list[PersonRow]:
     return [row for command in commands for row in await session.query(get_person, command.person)]
 
 
@@ -56,7 +71,9 @@ async def _starts_keeping_codes(session: Session, commands: Sequence[SchoolEdit]
 async def _changes_machine_roles(session: Session, commands: Sequence[MachineUpdate]) -> bool:
     storage_nodes = {row.machine for row in await session.query(list_machines) if row.storage_node}
     return any(
-        command.retire or command.gpu_host is not None or command.storage_node not in (None, command.machine in storage_nodes)
+        command.retire
+        or command.gpu_host is not None
+        or command.storage_node not in (None, command.machine in storage_nodes)
         for command in commands
     )
 
@@ -66,11 +83,14 @@ PASSPHRASE_CONDITIONS: Final[Mapping[type[Command], Condition]] = {
     ClassTeachersSet: _always,
     CourseRepairKeys: _always,
     GuestTokenAdd: _always,
+    KitRegister: _always,
+    KitRevoke: _always,
     MachineUpdate: _changes_machine_roles,
     PersonAdd: _adds_staff,
     PersonInvite: _resets_staff_or_several,
     PersonSetActive: _affects_staff,
     PersonSetRole: _always,
+    PileDelete: _always,
     Purge: _always,
     RecordsKeeperSet: _always,
     RetentionSet: _always,

@@ -6,8 +6,7 @@ from lms_desktop.client.batch import commit
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, format_formal_date
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.people.people import get_person
-from lms_desktop.school.waits import WaitCancel, WaitKind, WaitRow, list_cancellable_waits, list_waits
+from lms_desktop.school.waits import WaitCancel, WaitRow, list_cancellable_waits, list_waits
 from lms_desktop.school.years import list_years
 
 
@@ -21,41 +20,19 @@ class WaitingChange:
 
 
 async def load_waiting_changes(session: Session) -> list[WaitingChange]:
-    """Return the waits that a staff member is shown, with deleted scans last.
-
-    Deleting scans is routine, so only those who can cancel it are told. All staff see every other wait.
-    """
+    """Return the running waits, oldest first."""
     waits = await session.query(list_waits)
     if not waits:
         return []
     cancellable = {row.wait for row in await session.query(list_cancellable_waits, session.person.number)}
-    return [
-        WaitingChange(row.wait, await _describe(session, row), row.wait in cancellable)
-        for row in sorted(waits, key=lambda row: row.kind is WaitKind.PILE)
-        if row.kind is not WaitKind.PILE or row.wait in cancellable
-    ]
+    return [WaitingChange(row.wait, await _describe(session, row), row.wait in cancellable) for row in waits]
 
 
 async def _describe(session: Session, wait: WaitRow) -> str:
-    name = wait.author_name
-    year_name = ""
-    match wait.kind:
-        case WaitKind.FREE:
-            text = _("{name} is removing the work of {year} from all computers, not before {date}.")
-            years = await session.query(list_years)
-            year_name = next((year.name for year in years if year.id == wait.subject), "")
-        case WaitKind.PILE:
-            text = _("Scans that {name} deleted will be erased, not before {date}.")
-        case WaitKind.KIT:
-            text = _("{name} printed a new recovery kit. It will replace the old one, not before {date}.")
-        case WaitKind.PROBATION:
-            text = _(
-                "The recovery kit appointed {name}, who is a provisional administrator until at least {date}."
-            )
-            (person,) = await session.query(get_person, wait.subject)
-            name = person.name
+    text = _("{name} is removing the work of {year} from all computers, not before {date}.")
+    year_name = next((year.name for year in await session.query(list_years) if year.id == wait.subject), "")
     day = to_local(wait.not_before, session.zone).date()
-    return text.format(name=name, year=year_name, date=format_formal_date(day))
+    return text.format(name=wait.author_name, year=year_name, date=format_formal_date(day))
 
 
 async def cancel_waiting_change(session: Session, wait_id: int) -> None:

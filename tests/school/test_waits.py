@@ -14,11 +14,8 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonInvite, PersonSetActive, PersonSetRole, Role
 from lms_desktop.school.waits import (
     WaitCancel,
-    WaitKind,
     WaitWitness,
-    is_on_probation,
     list_waits,
-    start_wait,
 )
 from lms_desktop.school.year_archives import YearFilesFree, has_listed_files, is_freed
 from lms_desktop.school.years import SchoolYear
@@ -115,18 +112,6 @@ def test_a_cancelled_freeing_leaves_nothing_listed(school: World, event: str) ->
     school.reject(MACHINE_A, witness)
     assert not list_waits(school.db)
     assert not school.tables()["school_freed_files"]
-
-
-def test_a_probation_cannot_be_cancelled_and_a_restore_restarts_it(school: World) -> None:
-    person = school.add_person("new", Role.ADMINISTRATOR)
-    wait_id = start_wait(school.db, WaitKind.PROBATION, person, school.log[-1].context)
-    before = next_witness(school)
-    school.reject(ADMIN, WaitCancel(wait_id))
-    school.accept(ADMIN, school.make_recovery())
-    assert next_witness(school) != before
-    assert is_on_probation(school.db, person)
-    school.pass_wait()
-    assert not is_on_probation(school.db, person)
 
 
 @pytest.mark.parametrize(

@@ -148,7 +148,9 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
     "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
     "waiting changes": (
         "ines",
-        lambda a: WaitingChangesDialog(a.window, a.page.context, [WaitingChange(1, "A new kit", True)]),
+        lambda a: WaitingChangesDialog(
+            a.window, a.page.context, [WaitingChange(1, "Ines is freeing files.", True)]
+        ),
     ),
     "archive year": (
         "ines",

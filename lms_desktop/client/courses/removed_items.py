@@ -39,7 +39,7 @@ class RemovedItem:
 
 
 async def load_removed_items(session: Session, course_id: int) -> list[RemovedItem]:
-    """Return a course's removed items, newest first. Quizzes are kept as records, and are not included."""
+    """Return a course's removed items, newest first. Quizzes are not included."""
     items = await _load_drafts(session, course_id)
     for revision in await session.query(list_unpublished_revisions, course_id):
         content = decode(_CONTENT_TYPES[revision.item_type], revision.content)

@@ -33,7 +33,7 @@ def test_a_deleted_material_returns_with_its_file(open_app: Callable[..., Actor]
     for text in ("Draft: “Tides”", "Unpublished: “Tides”"):
         dialog = RemovedItemsDialog(omar.window, omar.page.context, course)
         dialog.open()
-        omar.wait_until(lambda: omar.find("removed_items.table").rows.rows)
+        omar.wait_until(dialog.table.rows.rowCount)
         assert find_label_problems(dialog) == []
         dialog.table.select(next(id(item) for item in dialog.table.rows.rows if item.text == text))
         omar.press("removed_items.ok", settle=False)
