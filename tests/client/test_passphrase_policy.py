@@ -19,10 +19,10 @@ NEVER_ASKED = """
     CourseArchive CourseCopyAdvance CourseCreate CourseEdit CourseEnrol CourseProvision CourseRotateKey
     CourseSetGroup CourseSetStaff CourseSetYears CourseUnenrol DecisionUndo DeviceGrant DeviceRenew
     DeviceRevoke DraftDelete DraftSave GradeCorrect GradeDraft GradeFile GradeRelease GradeSeen
-    GroupRewrap HeldChangesDecide ImageUpload InvitationAccept KitRecovery KitRegister KitRevoke LessonEnd
-    MachineAddress MachineJoin MaterialArchive MaterialEdit MaterialPublish MaterialRead MembershipCorrect
-    Override OwnRecordSave PartnerDecide PartnerName PassphraseChange PersonRename PileDelete PileEdit
-    PlanMove QuizItemWithdraw QuizSettingsEdit ReceiptClaim RecordDelete RecordSave RecordSeen RecordShare
+    GroupRewrap HeldChangesDecide ImageUpload InvitationAccept KitRecovery LessonEnd MachineAddress
+    MachineJoin MaterialArchive MaterialEdit MaterialPublish MaterialRead MembershipCorrect Override
+    OwnRecordSave PartnerDecide PartnerName PassphraseChange PersonRename PileEdit PlanMove
+    QuizItemWithdraw QuizSettingsEdit ReceiptClaim RecordDelete RecordSave RecordSeen RecordShare
     RegradeWindowSet RejectionSeen ReplySeen RewrapRequest RolloverSave RosterCheck RulesUpgrade
     SchoolRecovery SectionEdit SectionPublish SectionRemove SittingEnd SittingStart StaffThreadCreate
     StudentKeyConfirm
@@ -32,7 +32,7 @@ NEVER_ASKED = """
     TopicReveal TutorConfigure TutorExchange UnsentWorkReport Void WaitCancel WaitWitness WrappedKeysSet
     YearFilesAttach
 """
-"""These are routine, can be undone, are not signed by a user, or have a form that takes the passphrase."""
+"""These are routine, are not signed by a user, or have a form that takes the passphrase."""
 
 
 def test_every_command_is_classified() -> None:

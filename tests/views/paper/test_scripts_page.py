@@ -427,7 +427,8 @@ def test_discarded_pages_are_deleted_after_a_confirmation(sorter: Sorter) -> Non
     actor.press("scripts.discard")
     sorter.select(letter)
     actor.press("scripts.delete")
-    actor.press("delete_pages.ok")
+    actor.press("delete_pages.ok", settle=False)
+    actor.reauthenticate()
     actor.wait_until_closed("delete_pages")
     assert [ids for _title, ids in sorter.rows()] == [[kept]]
     assert not actor.find("scripts.undo").isEnabled()
