@@ -14,10 +14,13 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonInvite, PersonSetActive, PersonSetRole, Role
 from lms_desktop.school.waits import (
     WaitCancel,
+    WaitKind,
     WaitWitness,
+    awaited_witnesses,
+    ended_waits,
     list_waits,
 )
-from lms_desktop.school.year_archives import YearFilesFree, has_listed_files, is_freed
+from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree, has_listed_files, is_freed
 from lms_desktop.school.years import SchoolYear
 from tests.school.world import ADMIN, DAY, HOUR, MACHINE_A, World, initial_world, signing_key_for
 from tests.support.async_tests import async_test
@@ -218,3 +221,46 @@ async def test_a_former_storage_node_keeps_its_files_for_one_period(node: Node) 
     assert node.counter.keeps_all_files()
     await node.run(1)
     assert not node.counter.keeps_all_files()
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_the_waits_of_two_years_are_independent(school: World, order: int) -> None:
+    second = add_storage(school, "B")
+    school.accept(ADMIN, CalendarSave((SchoolYear(2, "Older", 1, 9),)))
+    school.accept(ADMIN, YearFinish(2))
+    other_file = b"x" * 12
+    for command in (YearFilesFree(YEAR, (FILE,)), YearFilesFree(2, (other_file,)))[::order]:
+        school.accept(ADMIN, command)
+        school.accept(ADMIN, command)
+    ours, other = list_waits(school.db)[::order]
+    school.accept(MACHINE_A, WaitWitness(other.wait, other.start_id))
+    school.reject(MACHINE_A, WaitWitness(other.wait, other.start_id))
+    for machine in (MACHINE_A, second):
+        assert not is_freed(school.db, FILE)
+        school.accept(machine, WaitWitness(ours.wait, ours.start_id))
+    assert not is_freed(school.db, other_file)
+    assert awaited_witnesses(school.db, other.wait) == [second]
+    school.accept(ADMIN, WaitCancel(other.wait))
+    assert is_freed(school.db, FILE)
+    assert not has_listed_files(school.db, 2)
+
+
+def test_a_restart_leaves_other_waits_alone(school: World) -> None:
+    school.accept(MACHINE_A, free(school))
+    ended = ended_waits(school.db, WaitKind.FREE)
+    free(school)
+    add_storage(school, "B")
+    demote(school, MACHINE_A)
+    assert ended_waits(school.db, WaitKind.FREE) == ended
+
+
+def test_attaching_affects_only_the_named_files_of_that_year(school: World) -> None:
+    school.accept(ADMIN, CalendarSave((SchoolYear(2, "Older", 1, 9),)))
+    school.accept(ADMIN, YearFinish(2))
+    school.accept(ADMIN, YearFilesFree(2, (b"x" * 12,)))
+    school.accept(ADMIN, YearFilesFree(YEAR, (FILE,)))
+    school.pass_wait()
+    assert school.reject(ADMIN, YearFilesAttach(404, (FILE,))) is Outcome.UNKNOWN_YEAR
+    school.accept(ADMIN, YearFilesAttach(2, (FILE,)))
+    assert is_freed(school.db, FILE)
+    assert is_freed(school.db, b"x" * 12)

@@ -257,3 +257,15 @@ def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: Schoo
     files = school.free_everything().files
     world.accept(ADMIN, YearFilesAttach(NEXT_YEAR, files))
     assert not school.sweep()
+
+
+def test_each_listing_keeps_its_own_courses(school: School) -> None:
+    world = school.world
+    school.scan()
+    school.free_everything(NEXT_YEAR)
+    world.accept(ADMIN, YearFinish(YEAR))
+    world.accept(ADMIN, YearFilesFree(YEAR, (file_fingerprint(school.file("scan")),)))
+    world.pass_wait()
+    school.list_everything(NEXT_YEAR)
+    world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
+    assert school.sweep() == {"thumbnail"}

@@ -20,17 +20,20 @@ from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears, 
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive
-from lms_desktop.school.report_cards.closed_terms import list_closed_terms
+from lms_desktop.school.report_cards.closed_terms import TermClose, list_closed_terms
+from lms_desktop.school.report_cards.term_reports import TermReport
 from lms_desktop.school.year_files import list_course_years
 from lms_desktop.school.years import (
+    MAX_YEARS,
     SchoolYear,
     current_year,
+    list_years,
     utc_day,
     year_of_cohort,
     year_of_term,
     years_of_course,
 )
-from tests.school.world import ADMIN, START, Classroom
+from tests.school.world import ADMIN, DAY, START, Classroom, bank_comment, fake_encrypted_item
 
 THIS_YEAR = 9
 NEXT_YEAR = 4
@@ -211,3 +214,85 @@ def test_deleting_all_years_gives_a_school_without_years(school: School) -> None
     school.world.accept(ADMIN, CalendarSave(terms=(deleted,), removed=(THIS_YEAR, NEXT_YEAR)))
     assert school.course().years == ()
     assert year_of_cohort(school.world.db, school.cohort) == 0
+
+
+def test_a_finished_year_can_be_saved_unchanged_but_not_added_or_made_the_default(school: School) -> None:
+    world = school.world
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    world.accept(ADMIN, CalendarSave((replace(school.year, finished=True),)))
+    assert world.reject(ADMIN, CalendarSave(default_year=THIS_YEAR)) is Outcome.YEAR_FINISHED
+    assert world.reject(ADMIN, CalendarSave((SchoolYear(77, "Old", 1, 9, finished=True),))) is Outcome.INVALID
+
+
+def test_the_number_of_years_is_limited(school: School) -> None:
+    years = tuple(SchoolYear(day, str(day), day, day) for day in range(100, 100 + MAX_YEARS))
+    assert school.world.reject(ADMIN, CalendarSave(years)) is Outcome.TOO_MANY_TERMS
+
+
+def test_a_future_year_with_courses_can_be_postponed_and_other_holidays_stay(school: School) -> None:
+    world = school.world
+    year = replace(school.year, holidays=(Holiday(school.year.first, school.year.first),))
+    world.accept(ADMIN, CalendarSave((year,)))
+    world.accept(ADMIN, CourseSetYears(school.room.course, (THIS_YEAR, NEXT_YEAR)))
+    later = replace(school.following, first=school.following.first + 200)
+    world.accept(ADMIN, CalendarSave((later,)))
+    assert list_years(world.db) == [year, later]
+
+
+def test_a_started_year_without_courses_can_be_postponed(school: School) -> None:
+    school.world.now += 220 * DAY
+    school.world.accept(ADMIN, CalendarSave((replace(school.following, first=school.following.first + 200),)))
+
+
+def test_a_course_gets_no_year_unless_a_default_is_given(classroom: Classroom) -> None:
+    classroom.world.accept(ADMIN, CalendarSave((SchoolYear(THIS_YEAR, "This", 1, 9),)))
+    classroom.world.accept(ADMIN, CalendarSave(default_year=THIS_YEAR))
+    assert years_of_course(classroom.world.db, classroom.course) == (THIS_YEAR,)
+
+
+def test_finishing_touches_neither_other_years_nor_archived_courses(school: School) -> None:
+    world = school.world
+    world.accept(ADMIN, YearFinish(NEXT_YEAR))
+    assert not list_closed_terms(world.db)
+    world.accept(ADMIN, CourseArchive(school.room.course, True))
+    before = world.tables()["school_courses"]
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    assert world.tables()["school_courses"] == before
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR))
+    assert not school.course().archived
+
+
+def test_a_deleted_term_is_never_closed(school: School) -> None:
+    world = school.world
+    assert world.reject(ADMIN, TermClose((404,))) is Outcome.INVALID
+    world.accept(ADMIN, TermsSave((replace(school.term, deleted=True),)))
+    assert world.reject(ADMIN, TermClose((school.term.id,))) is Outcome.INVALID
+    world.accept(ADMIN, YearFinish(THIS_YEAR))
+    assert not list_closed_terms(world.db)
+
+
+def test_an_active_course_can_drop_a_year_but_not_all(school: School) -> None:
+    world = school.world
+    course_id = school.room.course
+    world.accept(ADMIN, CourseSetYears(course_id, (THIS_YEAR, NEXT_YEAR)))
+    world.accept(ADMIN, CourseSetYears(course_id, (THIS_YEAR,)))
+    assert school.course().years == (THIS_YEAR,)
+    assert world.reject(ADMIN, CourseSetYears(course_id, ())) is Outcome.INVALID
+    world.accept(ADMIN, CourseArchive(course_id, True))
+    assert world.reject(ADMIN, CourseSetYears(course_id, (THIS_YEAR, NEXT_YEAR))) is Outcome.COURSE_ARCHIVED
+
+
+def test_only_its_own_released_or_issued_grades_keep_a_course_in_its_year(school: School) -> None:
+    world = school.world
+    room = school.room
+    staff = room.instructor
+    world.release_grades(staff, room.assignment, world.draft_grade(staff, room.assignment, room.ann))
+    issued, drafted = (world.add_course(staff, room.ann) for _course in range(2))
+    world.draft_grade(staff, world.add_assignment(staff, drafted), room.ann)
+    world.accept(staff, bank_comment(issued, None, fake_encrypted_item(), school.term.id))
+    # A real report needs a class teacher, and this rule reads only the record's type and slot.
+    world.db.execute("UPDATE school_records SET type = ?", (TermReport.TYPE,))
+    assert world.reject(ADMIN, CourseSetYears(issued, (NEXT_YEAR,))) is Outcome.COURSE_HAS_GRADES
+    world.accept(ADMIN, CourseSetYears(drafted, (NEXT_YEAR,)))
