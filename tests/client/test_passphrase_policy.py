@@ -25,12 +25,11 @@ NEVER_ASKED = """
     QuizItemWithdraw QuizSettingsEdit ReceiptClaim RecordDelete RecordSave RecordSeen RecordShare
     RegradeWindowSet RejectionSeen ReplySeen RewrapRequest RolloverSave RosterCheck RulesUpgrade
     SchoolRecovery SectionEdit SectionPublish SectionRemove SittingEnd SittingStart StaffThreadCreate
-    StudentKeyConfirm
-    StudentRewrap Submission SubmissionAccept SubmissionDismiss SubmissionWithdraw TermsSave ThreadCreate
-    ThreadPost ThreadResolve TokenRevoke TopicKeyCreate TopicKeyShare TopicMute TopicPost TopicPostApprove
-    TopicPostEdit TopicPostHide TopicPostReport TopicPostShare TopicRepliesSeen TopicReportDismiss
-    TopicReveal TutorConfigure TutorExchange UnsentWorkReport Void WaitCancel WaitWitness WrappedKeysSet
-    YearFilesAttach
+    StudentKeyConfirm StudentRewrap Submission SubmissionAccept SubmissionDismiss SubmissionWithdraw
+    TermsSave ThreadCreate ThreadPost ThreadResolve TokenRevoke TopicKeyCreate TopicKeyShare TopicMute
+    TopicPost TopicPostApprove TopicPostEdit TopicPostHide TopicPostReport TopicPostShare TopicRepliesSeen
+    TopicReportDismiss TopicReveal TutorConfigure TutorExchange UnsentWorkReport Void WaitCancel
+    WaitWitness WrappedKeysSet YearFilesAttach
 """
 """These are routine, are not signed by a user, or have a form that takes the passphrase."""
 

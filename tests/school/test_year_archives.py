@@ -269,3 +269,12 @@ def test_each_listing_keeps_its_own_courses(school: School) -> None:
     school.list_everything(NEXT_YEAR)
     world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
     assert school.sweep() == {"thumbnail"}
+
+
+def test_a_course_that_is_unarchived_during_the_wait_keeps_its_files(school: School) -> None:
+    school.scan()
+    school.world.add_course(school.room.instructor)
+    school.list_everything()
+    school.world.accept(ADMIN, CourseArchive(school.room.course, False))
+    school.world.pass_wait()
+    assert school.sweep() == {"scan", "thumbnail"}

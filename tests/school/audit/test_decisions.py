@@ -2,6 +2,7 @@
 
 import pytest
 
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit import held_changes
 from lms_desktop.school.audit.decisions import DecisionUndo, list_decisions
 from lms_desktop.school.audit.held_changes import HeldChangesDecide, list_held_changes
@@ -9,6 +10,7 @@ from lms_desktop.school.audit.rejections import SubmissionDismiss, list_rejected
 from lms_desktop.school.courses.courses import CourseArchive
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.people.people import PersonSetActive
+from lms_desktop.school.records import RecordSave
 from lms_desktop.school.submissions.submissions import SubmissionAccept
 from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item
 
@@ -77,3 +79,24 @@ def test_the_limit_counts_one_authors_undecided_changes(
     assert count_held(room) == 0
     reject_grade(room, room.instructor)
     assert count_held(room) == 1
+
+
+def test_each_author_has_a_limit_in_each_of_their_courses(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(held_changes, "MAX_HELD_CHANGES", 1)
+    world = classroom.world
+    assistant = classroom.other_instructor
+    second = world.add_course(classroom.instructor)
+    world.add_group(classroom.instructor, classroom.course, [assistant], classroom.ann)
+    for author in (assistant, classroom.instructor):
+        world.accept(ADMIN, PersonSetActive(author, False))
+        for course_id in (second, classroom.course):
+            world.reject_and_record(author, bank_comment(course_id, None, fake_encrypted_item()))
+    held = [row.course for row in list_held_changes(world.db, classroom.instructor)]
+    assert held == [classroom.course, second, classroom.course]
+
+
+def test_attendance_can_be_accepted_but_an_unknown_record_cannot() -> None:
+    assert held_changes.is_grading_or_attendance(RecordSave.KIND, LessonChange.TYPE)
+    assert not held_changes.is_grading_or_attendance(RecordSave.KIND, "unknown")
