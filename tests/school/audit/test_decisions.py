@@ -93,6 +93,7 @@ def test_each_author_has_a_limit_in_each_of_their_courses(
         world.accept(ADMIN, PersonSetActive(author, False))
         for course_id in (second, classroom.course):
             world.reject_and_record(author, bank_comment(course_id, None, fake_encrypted_item()))
+    monkeypatch.undo()  # The same constant limits the list.
     held = [row.course for row in list_held_changes(world.db, classroom.instructor)]
     assert held == [classroom.course, second, classroom.course]
 
