@@ -39,7 +39,9 @@ class WaitingChangesDialog(Dialog):
     """Lists the waiting changes, with a button on each one that the user may cancel."""
 
     def __init__(self, parent: QWidget, context: PageContext, changes: Sequence[WaitingChange]) -> None:
-        super().__init__(parent, "waiting_changes", _("Waiting changes"), _("&Close"), context.messages, width=680)
+        super().__init__(
+            parent, "waiting_changes", _("Waiting changes"), _("&Close"), context.messages, width=680
+        )
         self._session = context.session
         self.cancel_button.hide()
         text = _(
