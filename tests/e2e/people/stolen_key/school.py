@@ -18,6 +18,7 @@ from lms_desktop.client.link import Link
 from lms_desktop.client.session import CommandRef, Person, Session, WriteResult
 from lms_desktop.client.timeouts import ClientTimeouts
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.node.storage.database import LEDGER_FILE
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import GetStatus, ItemState, ListOutbox, NodeStatus, OutboxItem
 from lms_desktop.school import rules
@@ -94,8 +95,8 @@ def load_original(templates: Templates) -> Iterator[Original]:
                 envelope = Envelope.parse(decode_payload(payloads[index])[0])
                 commands.append(decode(rules.COMMAND_SPECS[envelope.kind].command, envelope.body))
         recovery_key = read_recovery_key(school.folder / "recovery-kit.pdf")
-        storage.db.commit()  # SQLite does not copy a database during a write.
-        yield Original(storage.db, Genesis.parse(payloads[1]), status, commands, keys, recovery_key)
+    with closing(sqlite3.connect(node.data / LEDGER_FILE)) as db:
+        yield Original(db, Genesis.parse(payloads[1]), status, commands, keys, recovery_key)
 
 
 class SchoolCopy(Link):
@@ -155,6 +156,7 @@ class _DirectSession(Session):
         label: str,
         wait_s: float | None = None,
         command_id: CommandRef | None = None,
+        is_automatic: bool = False,
     ) -> WriteResult:
         assert isinstance(self.link, SchoolCopy)
         world = self.link.world

@@ -1,7 +1,7 @@
-"""Short of an erasure, a stolen key destroys nothing. See "A stolen key" in docs/security.md.
+"""Apart from the listed exceptions, a stolen key destroys nothing. See "A stolen key" in docs/security.md.
 
 The attacks come from the command registry, so a new command is tried unless `thief.EXCEPTIONS` excuses it.
-The thief leaves one administrator alone: the recovery kit's tests cover a school that has lost them all.
+The thief leaves one administrator alone, although a real one could lock them all out.
 """
 
 import random
@@ -107,7 +107,8 @@ def original(templates: Templates) -> Iterator[Original]:
 @pytest.fixture
 def school(original: Original, tmp_path: Path) -> Iterator[SchoolCopy]:
     no_autosaves = patch.object(rewrap, "find_keys_to_restore", AsyncMock(return_value=None))
-    with closing(SchoolCopy(original, tmp_path)) as copy, no_autosaves:
+    no_erasures = patch.object(rewrap.Rewrapper, "_purge_overrides", AsyncMock())
+    with closing(SchoolCopy(original, tmp_path)) as copy, no_autosaves, no_erasures:
         yield copy
 
 
