@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.drafts import DraftDelete, DraftSave, list_removed_drafts
 from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import list_unshared_versions
 from lms_desktop.school.discussions.posts import TopicPostShare
@@ -12,12 +13,12 @@ from lms_desktop.school.encrypted_items import MAX_EARLIER_KEYS, WrappedKey, key
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap, list_doubtful_items
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.people import PersonSetActive, key_generation_of
+from lms_desktop.school.people.people import PersonInvite, PersonSetActive, key_generation_of
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from tests.school.discussions.debate import Debate
 from tests.school.first_week import reset_person_keys
 from tests.school.tombstones import replay_with_tombstones
-from tests.school.world import ADMIN, Classroom, seed
+from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
 
 
 @pytest.fixture
@@ -131,3 +132,29 @@ def test_a_discussions_doubtful_keys_are_shared_again(classroom: Classroom) -> N
     debate.share_key(classroom.ann)
     (key,) = list_topic_keys(world.db, debate.topic, classroom.instructor)
     assert key.doubtful_holders == (classroom.bo,)
+
+
+def test_an_item_is_erased_as_soon_as_its_tombstone_is_replayed(room: Classroom) -> None:
+    room.world = replay_with_tombstones(room.world, [room.world.index])
+    assert essay(room).is_erased
+
+
+def test_deleting_an_erased_draft_does_not_make_it_restorable(classroom: Classroom) -> None:
+    world = classroom.world
+    draft = world.accept(classroom.instructor, DraftSave(classroom.course, None, fake_encrypted_item()))
+    world.accept(ADMIN, Purge((world.index,), "Asked"))
+    world.accept(classroom.instructor, DraftDelete(draft))
+    assert list_removed_drafts(world.db, classroom.course) == []
+
+
+def test_quota_returns_before_the_new_invitation_is_used(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "STUDENT_QUOTA_BYTES", 60_000)
+    world = classroom.world
+    thief = classroom.other_instructor
+    world.add_group(classroom.instructor, classroom.course, [thief], classroom.ann)
+    upload = GradeFile(classroom.assignment, classroom.ann, seed("file"), 50_000)
+    world.accept(thief, upload)
+    world.accept(ADMIN, PersonInvite(thief, seed("reset")))
+    world.accept(classroom.instructor, upload)

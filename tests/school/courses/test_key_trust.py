@@ -40,6 +40,8 @@ def test_an_outsiders_reset_withholds_everything_until_a_holder_confirms(classro
     world.add_group(classroom.instructor, classroom.course, [eve], classroom.bo)
     public = reinvite(classroom, eve, ann)
     world.accept(eve, StudentKeyConfirm(club, ann, public))
+    classmates_key = reinvite(classroom, ADMIN, classroom.bo)
+    world.accept(classroom.instructor, StudentKeyConfirm(classroom.course, classroom.bo, classmates_key))
     assert not is_trusted(classroom, ann)
     assert [row.student for row in list_eligible_students(world.db, classroom.course)] == [classroom.bo]
     assert [row.is_withheld for row in list_stale_students(world.db, classroom.course)] == [True]
@@ -104,6 +106,7 @@ def test_a_key_is_exposed_if_its_author_is_no_longer_an_instructor(
 ) -> None:
     world = classroom.world
     leaver = classroom.instructor
+    world.add_course(leaver, title="Her other course")
     group = world.add_group(leaver, classroom.course, [], classroom.ann)
     assistants = [leaver] if stays_as_assistant else []
     group_key = GroupKeyGeneration(group, make_generation(*assistants, number=2, parent_generation=2))
