@@ -37,10 +37,11 @@ OTHER_TABLES = {
     "Reported if a page is in no script": "page_placements",
     "Keys": """
         principals person_keys item_recipients key_generations staff_wrapped_keys topic_keys topic_key_holders
-        lifted_embargoes""",
+        lifted_embargoes key_confirmations""",
     "Bookkeeping about what is exported": """
         seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
         promotions declared_bytes""",
+    "Waiting or restorable": "unpublished_items waits wait_witnesses file_listings listed_courses",
     "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.attendance.lesson_end import LessonEnd
 from lms_desktop.school.audit.audit import Checkpoint, Purge
+from lms_desktop.school.audit.decisions import DecisionUndo
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss, UnsentWorkReport
 from lms_desktop.school.audit.retention import RetentionSet
@@ -61,6 +62,7 @@ from lms_desktop.school.courses.memberships import MembershipPeriod
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import Section, SectionEdit, SectionPublish, SectionRemove
+from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.discussions.keys import HolderKey, TopicKeyCreate, TopicKeyShare
 from lms_desktop.school.discussions.moderation import (
     TopicMute,
@@ -148,7 +150,7 @@ from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersSet,
     RecordsKeeperSet,
 )
-from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CopyStage, CourseCopyAdvance, CourseProvision
 from lms_desktop.school.schema import Command
@@ -156,6 +158,7 @@ from lms_desktop.school.submissions.partners import PartnerDecide, PartnerName
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
+from lms_desktop.school.waits import WaitCancel, WaitWitness, list_waits
 from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree
 from lms_desktop.school.years import SchoolYear
 from tests.school.discussions.debate import Debate
@@ -229,6 +232,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     RolloverSave: ("administrator",),
     CourseProvision: ("administrator",),
     CourseCopyAdvance: STAFF,
+    WaitWitness: ("machine",),
+    WaitCancel: ("administrator",),
+    TermReopen: ("administrator",),
     YearFilesFree: ("administrator",),
     YearFilesAttach: ("administrator",),
     YearFinish: ("administrator",),
@@ -294,10 +300,12 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     PersonRename: ("administrator",),
     StudentRewrap: STAFF,
     GroupRewrap: STAFF,
+    StudentKeyConfirm: STAFF,
     GuestTokenAdd: ("administrator",),
     AssignmentClose: STAFF,
     DraftSave: STAFF,
     DraftDelete: STAFF,
+    DecisionUndo: STAFF,
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
     PartnerName: STUDENT,
@@ -387,6 +395,10 @@ def _build_scenario() -> Scenario:
     )
     world.accept(ADMIN, CalendarSave((SchoolYear(3, "2025–26", 10, 99),)))
     world.accept(ADMIN, YearFinish(3))
+    world.accept(ADMIN, YearFilesFree(3, (bytes(12),)))
+    wait = list_waits(world.db)[-1]
+    future = ("2191", 800_000, 800_100)
+    world.accept(ADMIN, CalendarSave((SchoolYear(9, *future),), (SchoolTerm(9, "2191", *future),)))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
@@ -472,6 +484,9 @@ def _build_scenario() -> Scenario:
         CourseCopyAdvance(course, CopyStage.COMPLETE),
         YearFinish(1),
         YearFilesFree(3, (bytes(12),)),
+        WaitWitness(wait.wait, wait.start_id),
+        WaitCancel(wait.wait),
+        TermReopen(9),
         YearFilesAttach(3, (bytes(12),)),
         CourseSetYears(course, (1,)),
         CohortLink(course, cohort, True),
@@ -544,6 +559,7 @@ def _build_scenario() -> Scenario:
         PartnerName(closed, classmate),
         PartnerDecide(closed, held, classmate),
         SubmissionDismiss(rejected),
+        DecisionUndo(course, 1),
         HeldChangesDecide(course, (rejected,), False),
         RejectionSeen(rejected),
         UnsentWorkReport(assignment, START),
@@ -554,6 +570,7 @@ def _build_scenario() -> Scenario:
         RecordDelete(course, (mark,)),
         RecordSeen(mark),
         RewrapRequest((course,)),
+        StudentKeyConfirm(course, classroom.ann, seed("ann sealing")),
         LessonEnd(course, START),
         PileEdit(on_paper, (PageEdit(1, student=classroom.ann),)),
         PileDelete(on_paper, (2,)),

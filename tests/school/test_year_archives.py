@@ -46,7 +46,10 @@ class School:
         self.names: dict[bytes, str] = {}
         self.undelivered: set[bytes] = set()
         self.is_behind = False
-        self.sweeper = FreedFileSweeper(self.world.db, store, self, lambda: self.undelivered, lambda: None)
+        self.has_waited = True
+        self.sweeper = FreedFileSweeper(
+            self.world.db, store, self, lambda: self.undelivered, lambda: None, lambda: self.has_waited
+        )
         today = utc_day(self.world.now)
         year = SchoolYear(YEAR, "This", today - 150, today + 150)
         following = SchoolYear(NEXT_YEAR, "Next", today + 200, today + 500)
@@ -92,11 +95,16 @@ class School:
         if is_answered:
             world.accept(staff, RecordSave(RegradeReply.TYPE, *fields))
 
-    def free_everything(self) -> YearFilesFree:
+    def list_everything(self, year_id: int = YEAR) -> YearFilesFree:
         """Finish the year, and list every file, as a modified or outdated app might."""
-        self.world.accept(ADMIN, YearFinish(YEAR))
-        command = YearFilesFree(YEAR, tuple(map(file_fingerprint, self.names)))
+        self.world.accept(ADMIN, YearFinish(year_id))
+        command = YearFilesFree(year_id, tuple(map(file_fingerprint, self.names)))
         self.world.accept(ADMIN, command)
+        return command
+
+    def free_everything(self, year_id: int = YEAR) -> YearFilesFree:
+        command = self.list_everything(year_id)
+        self.world.pass_wait()
         return command
 
     def sweep(self) -> set[str]:
@@ -207,3 +215,66 @@ def test_a_reopened_year_can_be_neither_freed_nor_deleted(school: School) -> Non
     assert school.sweep() == {"scan", "thumbnail"}
     assert school.world.reject(ADMIN, command) is Outcome.YEAR_NOT_FINISHED
     assert school.world.reject(ADMIN, CalendarSave(removed=(YEAR, NEXT_YEAR))) is Outcome.YEAR_HAS_ARCHIVE
+
+
+def test_files_stay_until_the_wait_has_ended_and_this_node_has_counted_it(school: School) -> None:
+    school.scan()
+    school.list_everything()
+    assert school.sweep() == {"scan", "thumbnail"}
+    assert encrypted_blob_sizes(school.world.db, 0)
+    school.world.pass_wait()
+    school.has_waited = False
+    assert school.sweep() == {"scan", "thumbnail"}
+    school.has_waited = True
+    assert not school.sweep()
+
+
+def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_there(school: School) -> None:
+    world = school.world
+    school.scan()
+    world.accept(ADMIN, CourseArchive(school.room.course, True))
+    school.free_everything(NEXT_YEAR)
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
+    world.accept(ADMIN, CourseSetYears(school.room.course, (NEXT_YEAR,)))
+    world.accept(ADMIN, YearFinish(NEXT_YEAR))
+    assert school.sweep() == {"scan", "thumbnail"}
+    assert encrypted_blob_sizes(world.db, 0)
+    assert linked_blob_sizes(world.db, 0)
+    session: Any = school
+    assert len(asyncio.run(list_year_files(session, NEXT_YEAR)).archivable) == 2
+
+
+def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: School) -> None:
+    world = school.world
+    resit = school.submission("resit")
+    school.free_everything()
+    world.accept(ADMIN, CourseArchive(school.room.course, False))
+    world.accept(school.room.ann, resit)
+    school.free_everything()
+    world.accept(ADMIN, CourseArchive(school.room.course, True))
+    assert school.sweep() == {"resit"}
+    files = school.free_everything().files
+    world.accept(ADMIN, YearFilesAttach(NEXT_YEAR, files))
+    assert not school.sweep()
+
+
+def test_each_listing_keeps_its_own_courses(school: School) -> None:
+    world = school.world
+    school.scan()
+    school.free_everything(NEXT_YEAR)
+    world.accept(ADMIN, YearFinish(YEAR))
+    world.accept(ADMIN, YearFilesFree(YEAR, (file_fingerprint(school.file("scan")),)))
+    world.pass_wait()
+    school.list_everything(NEXT_YEAR)
+    world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
+    assert school.sweep() == {"thumbnail"}
+
+
+def test_a_course_that_is_unarchived_during_the_wait_keeps_its_files(school: School) -> None:
+    school.scan()
+    school.world.add_course(school.room.instructor)
+    school.list_everything()
+    school.world.accept(ADMIN, CourseArchive(school.room.course, False))
+    school.world.pass_wait()
+    assert school.sweep() == {"scan", "thumbnail"}

@@ -54,7 +54,6 @@ from lms_desktop.school.messages.threads import (
     list_threads_of_student,
     list_unanswered_counts,
 )
-from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor.tutor import DocumentRow
 
 PREVIEW_CHARS = 200
@@ -297,7 +296,9 @@ async def post_reply(
     staff = await session.decryptor.staff_recipient(row.course, row.student)
     own = row.student == session.person.number
     student: Recipient = (
-        session.decryptor.own_recipient() if own else await session.decryptor.student_recipient(row.student)
+        session.decryptor.own_recipient()
+        if own
+        else await session.decryptor.student_recipient(row.course, row.student)
     )
     return await session.send(
         lambda command_id: ThreadPost(
@@ -471,7 +472,7 @@ def _to_post(
         unread=is_staff and row.seen is None,
         error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
         read_ms=row.seen,
-        is_erased=row.ciphertext == ERASED_CIPHERTEXT,
+        is_erased=row.is_erased,
     )
 
 

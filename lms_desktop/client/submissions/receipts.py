@@ -101,7 +101,7 @@ async def load_receipt(
 
 async def load_archive_year(session: Session, version: SubmissionRow) -> str:
     """Return the name of the year whose archive a submission has moved to, or "". Not available from home."""
-    years = await session.query(get_archive_year, version.manifest)
+    years = await session.query(get_archive_year, version.submission)
     return years[0].name if years else ""
 
 
@@ -207,6 +207,8 @@ async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> Sub
         student_key.key,
         student_key.ciphertext,
         encrypted.group,
+        is_erased=False,
+        earlier_student_keys=None,
     )
     return session.decryptor.decrypt_as_student(row, SubmissionContent)
 

@@ -5,7 +5,7 @@ publishes the draft reveals the secret, and every node then decrypts the key. So
 write, and works just as well when a storage node publishes a scheduled draft.
 """
 
-from lms_desktop.school.encrypted_items import EMBARGOED, EVERYONE, WrappedKey, set_recipient
+from lms_desktop.school.encrypted_items import EMBARGOED, EVERYONE, WrappedKey, add_recipient
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Database
 from lms_desktop.trust.embargo import embargo_id, unwrap_embargoed_key
@@ -22,7 +22,7 @@ CREATE TABLE IF NOT EXISTS school_lifted_embargoes (
 
 def store_embargoed_key(db: Database, item: int, embargo: int, wrapped_key: bytes) -> None:
     """Store an item's embargoed key. It is disclosed at once if the draft has been published meanwhile."""
-    set_recipient(db, item, EMBARGOED, WrappedKey(embargo, wrapped_key))
+    add_recipient(db, item, EMBARGOED, WrappedKey(embargo, wrapped_key))
     row = db.execute("SELECT secret FROM school_lifted_embargoes WHERE embargo = ?", (embargo,)).fetchone()
     if row is not None:
         lift_embargo(db, row[0])
@@ -41,7 +41,7 @@ def lift_embargo(db: Database, secret: bytes) -> None:
         WHERE r.recipient = ? AND r.key = ?"""
     for item, commitment, wrapped_key in db.execute(sql, (EMBARGOED, embargo)).fetchall():
         key = _disclose(wrapped_key, secret, commitment)
-        set_recipient(db, item, EVERYONE, WrappedKey(1, key))
+        add_recipient(db, item, EVERYONE, WrappedKey(1, key))
     db.execute("DELETE FROM school_item_recipients WHERE recipient = ? AND key = ?", (EMBARGOED, embargo))
 
 

@@ -35,7 +35,7 @@ from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.people.people import InvitationAccept
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
-from lms_desktop.school.quotas import require_quota
+from lms_desktop.school.quotas import is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -294,7 +294,8 @@ def _check_submission(
 
 
 def _require_quota(db: Database, student: int, size: int) -> None:
-    sql = f"SELECT coalesce(sum(size), 0) FROM school_submissions s WHERE student = ? AND {ADMITTED_SQL}"
+    sql = f"""SELECT total(size) FROM school_submissions s
+        WHERE student = ? AND {ADMITTED_SQL} AND {is_charged_sql("s")}"""
     require_quota(db, student, size, sql)
 
 
@@ -726,12 +727,15 @@ def encrypted_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int
     Unlike `encrypted_blob_manifests`, this omits the blobs that have moved to a year archive, and cannot be
     answered from the SQL index alone.
     """
-    where = f"position > :after AND manifest <> zeroblob(32) AND {archive_year_sql('manifest')} IS NULL"
-    return db.execute(
-        f"SELECT manifest, position, size FROM school_items WHERE {where} UNION ALL "
-        f"SELECT manifest, position, size FROM school_grade_files WHERE {where} ORDER BY position",
-        {"after": after},
-    ).fetchall()
+    where = "u.position > :after AND u.manifest <> zeroblob(32)"
+    graded_course = "(SELECT a.course FROM school_assignments a WHERE a.assignment = u.assignment)"
+    sql = f"""
+        SELECT manifest, position, size FROM school_items u
+        WHERE {where} AND {archive_year_sql("u.manifest", "u.course", "u.position")} IS NULL
+        UNION ALL SELECT manifest, position, size FROM school_grade_files u
+        WHERE {where} AND {archive_year_sql("u.manifest", graded_course, "u.position")} IS NULL
+        ORDER BY position"""
+    return db.execute(sql, {"after": after}).fetchall()
 
 
 def submission_storage_nodes(db: Database, submission: int) -> set[int]:

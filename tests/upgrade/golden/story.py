@@ -96,12 +96,14 @@ from lms_desktop.protocol.local import GetIdentity, ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.audit.decisions import DecisionUndo, list_decisions
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
@@ -119,9 +121,11 @@ from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
+from lms_desktop.school.report_cards.closed_terms import TermReopen
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
+from lms_desktop.school.waits import WaitCancel, list_waits
 from lms_desktop.school.workspaces.workspaces import LoweredHand
 from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach, YearFilesFree
 from lms_desktop.trust.devices import DeviceKey
@@ -155,6 +159,7 @@ from tests.support.script_grading import annotate
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.rubric import grade_sample
+from tests.support.waits import pass_wait
 
 
 class Story:
@@ -298,7 +303,13 @@ class Story:
         await finish_year(self.admin, last_year.id)
         files = (b"a" * FINGERPRINT_BYTES, b"b" * FINGERPRINT_BYTES)
         await self.admin.send(YearFilesFree(last_year.id, files), label="")
+        await pass_wait(self.admin)
         await self.admin.send(YearFilesAttach(last_year.id, files[:1]), label="")
+        await self.admin.send(YearFilesFree(last_year.id, files[:1]), label="")
+        (wait,) = await self.admin.query(list_waits)
+        await self.admin.send(WaitCancel(wait.wait), label="")
+        await close_terms(self.admin, [term])
+        await self.admin.send(TermReopen(term.id), label="")
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course
@@ -396,6 +407,9 @@ class Story:
             each for each in await rejections.load_author_notices(self.mia) if each.row.assignment == closed
         ]
         await rejections.dismiss_submission(self.staff, notice.row.rejection)
+        await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
+        decision = (await self.staff.query(list_decisions, self.course))[-1].decision
+        await self.staff.send(DecisionUndo(self.course, decision), label="")
         await self.staff.send(HeldChangesDecide(self.course, (notice.row.rejection,), False), label="")
         await rejections.clear_notice(self.mia, notice.row.rejection)
         await rejections.report_unsent_work(self.mia, closed, now)
@@ -671,6 +685,9 @@ class Story:
             self.staff, course=self.course, group=None, title="Lab", students=[yusuf], assistants=[assistant]
         )
         await self.yusuf.send(RewrapRequest((self.course,)), label="")
+        await self.staff.send(
+            StudentKeyConfirm(self.course, yusuf, self.yusuf.keys.encryption.public), label=""
+        )
         rewrapper = Rewrapper(self.staff)
         for approval in await rewrapper.pending_approvals():
             await rewrapper.approve(approval)
