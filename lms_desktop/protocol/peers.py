@@ -39,6 +39,7 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encod
 
 PROTOCOLS: Final = (3, 3)
 """The lowest and highest supported versions of the peer protocol. Versions 1 and 2 were never published."""
+LAST_UNPUBLISHED_PROTOCOL: Final = 2
 MAX_PART_BYTES: Final = 64 << 10
 """The largest part of a long message.
 

@@ -13,6 +13,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell.idle_timer import system_clocks
@@ -32,6 +33,7 @@ INTERVALS = Intervals(sidebar_debounce_ms=60)
 
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
+    assert (SEARCH_MODELS_FOLDER / MINILM.name).is_dir(), "run `lms-desktop tutor get minilm` first"
     await seed_small_school(school)
     await sort_by_first_name(await open_session(school, "ines"))
     session = await open_session(school, "omar")

@@ -120,7 +120,8 @@ class SchoolCopy(Link):
         return True
 
     async def call(self, request: Any, *, timeout_s: float | None = None) -> Any:
-        return {GetStatus: self.original.status, ListOutbox: ()}[type(request)]
+        responses: dict[type, object] = {GetStatus: self.original.status, ListOutbox: ()}
+        return responses[type(request)]
 
     async def query(self, query: Any, /, *args: Any, **kwargs: Any) -> Any:
         return query(self.db, *args, **kwargs)
