@@ -82,7 +82,10 @@ WrappedKeysBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_PERSON_KE
 
 
 class WrappedKeysSet(Command):
-    """Store the author's passphrase-wrapped keys, on creating a school."""
+    """Store the author's passphrase-wrapped keys, on creating a school.
+
+    It has no effect once keys are stored. A thief could otherwise destroy those that recover unsent work.
+    """
 
     wrapped: WrappedKeysBytes
 
@@ -323,10 +326,18 @@ def _revoke_keys(db: Database, person: int) -> None:
     end_grants(db, "person", person)
 
 
-@rule(WrappedKeysSet, 1, N_("{who} tried to set a passphrase."), N_("{who} set a new passphrase."))
+@rule(
+    WrappedKeysSet,
+    1,
+    N_("{who} tried to set a passphrase."),
+    N_("{who} set a new passphrase."),
+    N_("{who} tried to set a passphrase."),
+)
 def _apply_wrapped_keys_set(db: Database, command: WrappedKeysSet, ctx: CommandContext) -> RuleResult:
-    db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, ctx.author))
-    return RuleResult((ctx.author,), Changes.NOTHING)  # only read at sign-in, so no view needs to reload
+    sql = "UPDATE school_people SET wrapped = ? WHERE person = ? AND wrapped IS NULL"
+    is_ignored = not db.execute(sql, (command.wrapped, ctx.author)).rowcount
+    # The keys are only read at sign-in, so no view needs to reload.
+    return RuleResult((ctx.author,), Changes.NOTHING, count=int(is_ignored))
 
 
 @rule(

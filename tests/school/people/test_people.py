@@ -87,11 +87,14 @@ def test_genesis_with_newer_rules_requires_update() -> None:
         lifecycle.validate_genesis(newer)
 
 
-def test_wrapped_keys_are_stored_without_a_new_generation(world: World) -> None:
+def test_wrapped_keys_are_stored_only_once_and_without_a_new_generation(world: World) -> None:
     world.accept(ADMIN, WrappedKeysSet(b"first"))
     world.accept(ADMIN, WrappedKeysSet(b"second"))
     (keys,) = people.get_person_keys(world.db, ADMIN)
-    assert (keys.wrapped, keys.key) == (b"second", 1)
+    assert (keys.wrapped, keys.key) == (b"first", 1)
+    second, first = world.audit(2)
+    assert first.message.endswith("set a new passphrase.")
+    assert second.message.endswith("tried to set a passphrase.")
 
 
 def test_new_person_has_open_invitation_and_no_keys(world: World) -> None:
