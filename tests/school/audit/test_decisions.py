@@ -1,18 +1,20 @@
 """Which changes are held, and how a decision about them or about rejected work is undone."""
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.audit import held_changes
 from lms_desktop.school.audit.decisions import DecisionUndo, list_decisions
 from lms_desktop.school.audit.held_changes import HeldChangesDecide, list_held_changes
-from lms_desktop.school.audit.rejections import SubmissionDismiss, list_rejected_work
+from lms_desktop.school.audit.rejections import SubmissionDismiss, list_rejected_work, record_rejection
 from lms_desktop.school.courses.courses import CourseArchive
 from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.submissions.submissions import SubmissionAccept
-from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item
+from tests.school.world import ADMIN, Classroom, apply, bank_comment, fake_encrypted_item
 
 
 @pytest.fixture
@@ -42,6 +44,23 @@ def test_dismissed_work_can_be_accepted_after_an_undo(room: Classroom) -> None:
     assert not list_decisions(world.db, room.course)
     assert count_held(room) == 0
     world.accept(room.instructor, SubmissionAccept(room.assignment, work))
+
+
+def test_an_undo_does_not_hold_accepted_work_with_the_same_id(classroom: Classroom) -> None:
+    """A command that an old key signed does not use up its ID."""
+    world = classroom.world
+    work = world.make_submission(classroom.assignment)
+    unkept = replace(work, details=fake_encrypted_item())
+    forged = world.apply(classroom.ann, unkept)
+    result = replace(forged.result, code=Outcome.BAD_SIGNATURE)
+    record_rejection(world.db, unkept.KIND, unkept.body(), forged.context, result)
+    world.accept(classroom.instructor, SubmissionDismiss(forged.context.record_id))
+    world.index += 1
+    context = replace(forged.context, index=world.index)
+    assert apply(world.db, work.KIND, work.body(), context).code == Outcome.ACCEPTED
+    (row,) = list_decisions(world.db, classroom.course)
+    world.accept(classroom.instructor, DecisionUndo(classroom.course, row.decision))
+    assert world.db.execute("SELECT held FROM school_submissions").fetchall() == [(0,)]
 
 
 @pytest.mark.parametrize("is_accepted", [True, False])
