@@ -70,7 +70,8 @@ CREATE TABLE IF NOT EXISTS school_freed_files (
 CREATE TABLE IF NOT EXISTS school_file_listings (
     listing INTEGER PRIMARY KEY,
     year INTEGER NOT NULL,
-    wait INTEGER NOT NULL
+    wait INTEGER NOT NULL,
+    has_lapsed INTEGER NOT NULL DEFAULT 0
 );
 CREATE TABLE IF NOT EXISTS school_listed_courses (
     wait INTEGER NOT NULL,
@@ -91,13 +92,15 @@ def _ended_listings_sql(manifest: str) -> str:
         WHERE ff.fingerprint = substr({manifest}, 1, {FINGERPRINT_BYTES})"""
 
 
-def archive_year_sql(manifest: str, course: str, position: str) -> str:
+def archive_year_sql(manifest: str, course: str, position: str, *, with_lapsed: bool = True) -> str:
     """Return an SQL expression: the year whose archive has a file, or NULL if this use of it is not freed.
 
     The arguments are named parameters or qualified columns. `position` is the log index of the use.
+    Without `with_lapsed`, only the listings that still allow deletion count. See `lapse_listings`.
     """
-    return f"""(SELECT fl.year FROM {_ended_listings_sql(manifest)} AND fl.listing > {position} AND EXISTS (
-        SELECT 1 FROM school_listed_courses fc WHERE fc.wait = fl.wait AND fc.course = {course}))"""
+    return f"""(SELECT fl.year FROM {_ended_listings_sql(manifest)} AND fl.listing > {position}
+        AND ({with_lapsed:d} OR NOT fl.has_lapsed) AND EXISTS (
+            SELECT 1 FROM school_listed_courses fc WHERE fc.wait = fl.wait AND fc.course = {course}))"""
 
 
 def archive_year_name(db: Database, manifest: bytes) -> str | None:
@@ -139,6 +142,14 @@ def has_listed_files(db: Database, year_id: int) -> bool:
     """Return whether any of a year's files are freed, or are waiting to be."""
     sql = "SELECT 1 FROM school_file_listings CROSS JOIN school_freed_files USING (listing) WHERE year = ?"
     return db.execute(sql, (year_id,)).fetchone() is not None
+
+
+def lapse_listings(db: Database, year_id: int) -> None:
+    """Stop the listings of a reopened year from deleting files, even after the year is finished again.
+
+    They are kept, because they say which archive has the files that have already been deleted.
+    """
+    db.execute("UPDATE school_file_listings SET has_lapsed = 1 WHERE year = ?", (year_id,))
 
 
 def _require_year_name(db: Database, year_id: int) -> str:

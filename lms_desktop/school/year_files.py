@@ -44,6 +44,7 @@ _LINKED_FILES: Final = f"""
     WHERE d.course = :course GROUP BY l.manifest, d.assignment, d.student, d.type"""
 
 _ARCHIVE_YEAR: Final = archive_year_sql("u.manifest", ":course", "u.position")
+_DELETING_YEAR: Final = archive_year_sql("u.manifest", ":course", "u.position", with_lapsed=False)
 
 _UNDECIDED_WORK: Final = f"""
     WITH undecided AS (
@@ -81,12 +82,14 @@ class FileUseRow(Row):
     Attributes:
         size: Approximate bytes, including those of linked files, whose own rows have 0.
         archive_year: The year whose archive has the file if it is freed, and otherwise 0.
+        is_deletable: It is archivable and freed, and its year has not been reopened since.
     """
 
     manifest: bytes
     size: int
     is_archivable: bool
     archive_year: int
+    is_deletable: bool
 
 
 class PublishedFileRow(Row):
@@ -123,11 +126,13 @@ def list_file_uses(db: Database, course: int) -> list[FileUseRow]:
         WHERE course = :course AND archived AND {course_finished_sql(":course")}"""
     is_over = db.execute(sql, values).fetchone() is not None
     undecided = set(db.execute(_UNDECIDED_WORK, values))
-    sql = f"SELECT *, {_ARCHIVE_YEAR} FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES}) u"
+    sql = f"SELECT *, {_ARCHIVE_YEAR}, {_DELETING_YEAR} FROM ({_ATTACHED_FILES} UNION ALL {_LINKED_FILES}) u"
     uses = []
-    for _position, manifest, size, assignment, student, is_work, year_id in db.execute(sql, values):
+    rows = db.execute(sql, values)
+    for _position, manifest, size, assignment, student, is_work, year_id, deleting_year in rows:
         is_archivable = is_over and bool(is_work) and (assignment, student) not in undecided
-        uses.append(FileUseRow(manifest, size, is_archivable, year_id or 0))
+        is_deletable = is_archivable and deleting_year is not None
+        uses.append(FileUseRow(manifest, size, is_archivable, year_id or 0, is_deletable))
     return uses
 
 
@@ -159,7 +164,7 @@ def iter_needed_files(db: Database) -> Iterator[list[bytes]]:
     yield material_manifests(db)
     for row in list_course_years(db):
         uses = list_file_uses(db, row.course)
-        yield [use.manifest for use in uses if not (use.is_archivable and use.archive_year)]
+        yield [use.manifest for use in uses if not use.is_deletable]
 
 
 @query

@@ -245,6 +245,16 @@ def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_ther
     assert len(asyncio.run(list_year_files(session, NEXT_YEAR)).archivable) == 2
 
 
+def test_finishing_a_reopened_year_deletes_nothing_without_a_new_wait(school: School) -> None:
+    school.scan()
+    school.free_everything()
+    school.world.accept(ADMIN, YearFinish(YEAR, finished=False))
+    school.world.accept(ADMIN, YearFinish(YEAR))
+    assert school.sweep() == {"scan", "thumbnail"}
+    school.free_everything()
+    assert not school.sweep()
+
+
 def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: School) -> None:
     world = school.world
     resit = school.submission("resit")

@@ -14,7 +14,7 @@ from lms_desktop.school.report_cards.term_reports import TermCorrection, TermRep
 from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, require_row, rule
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
 from lms_desktop.school.waits import WaitKind, cancel_wait, running_wait
-from lms_desktop.school.year_archives import has_listed_files
+from lms_desktop.school.year_archives import has_listed_files, lapse_listings
 from lms_desktop.school.years import (
     MAX_YEARS,
     SchoolYear,
@@ -168,6 +168,7 @@ def _apply_year_finish(db: Database, command: YearFinish, ctx: CommandContext) -
     db.execute("UPDATE school_years SET finished = ? WHERE id = ?", (command.finished, command.year))
     if not command.finished:
         reopen_with_year(db, name)
+        lapse_listings(db, command.year)
         if wait := running_wait(db, WaitKind.FREE, command.year):
             cancel_wait(db, wait.wait)
     elif not was_finished:
