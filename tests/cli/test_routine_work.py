@@ -465,11 +465,14 @@ def test_starting_a_year_twice_starts_one_year_and_rosters_fill_it(shell: Shell)
     )
     shell.run(f"year start {year}")
     Path("roster.csv").write_text(HEADER + "mia,Mia Larsen,student,7A\n")
+    # Without her class in the file, Mia could be a newcomer who has the name of a leaver.
+    shell.run(f"{IMPORT} --year {year}", status=ExitStatus.INCOMPLETE)
+    Path("roster.csv").write_text(HEADER + "mia,Mia Larsen,student,7A\nzoe,Zoe Young,student,8A\n")
     shell.run(f"{IMPORT} --year {year}")
     finish = f"year start {year} --repeats yusuf --finish"
     shell.run(finish)
     shell.run_without_writes(finish)
-    assert asyncio.run(class_lists(admin)) == {"7A": ["mia"], "8A": ["yusuf"]}
+    assert asyncio.run(class_lists(admin)) == {"7A": ["mia"], "8A": ["yusuf", "zoe"]}
 
 
 def test_a_blank_class_cell_counts_against_the_limit_on_removals(shell: Shell) -> None:

@@ -3,22 +3,11 @@
 from msgspec.structs import replace
 
 from lms_desktop.school.encrypted_items import DEFERRED_KEY, WrappedKey
-from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading.rewrap import list_stale_items
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.records import RecordSave, RecordShare, SharedKey
 from tests.school.discussions.debate import Debate
-from tests.school.world import Classroom, fake_encrypted_item
-
-
-def save_override(room: Classroom) -> int:
-    content = fake_encrypted_item()
-    save = RecordSave(FinalOverride.TYPE, room.course, None, room.ann, FINAL_OVERRIDE, None, content)
-    return room.world.accept(room.instructor, save)
-
-
-def share(room: Classroom, item: int, key: WrappedKey) -> RecordShare:
-    return RecordShare(room.course, (SharedKey(item, room.ann, key),))
+from tests.school.shared_overrides import save_override, share
+from tests.school.world import Classroom
 
 
 def test_a_release_that_arrives_after_the_first_sign_in_awaits_its_key(classroom: Classroom) -> None:

@@ -28,7 +28,7 @@ FAULTS = {
     "changed question order": ("assessment/quiz.py", VECTORS, '"order", prompt', '"rank", prompt'),
     "changed option order": ("assessment/quiz.py", VECTORS, '"options", prompt', '"choices", prompt'),
     "changed shuffle": ("assessment/shuffling.py", VECTORS, "enumerate(values)", "enumerate(values, 1)"),
-    "changed seed": ("client/quizzes/publishing.py", VECTORS, "((student, number))", "((number, student))"),
+    "changed seed": ("trust/quizzes.py", VECTORS, "((student, number))", "((number, student))"),
     "update rescores": (
         "client/grading/quiz_scoring.py",
         "upgrade/test_rescoring.py",
@@ -169,7 +169,7 @@ FAULTS = {
         "grace: Count = 0\n    def penalty(",
     ),
     "changed policy": ("school/grading/rubrics.py", FORMATS, "max_slots=1", "max_slots=2"),
-    "changed domain tag": ("client/local_autosaves.py", FORMATS, '"draft-key"', '"drafts-key"'),
+    "changed domain tag": ("trust/local_keys.py", FORMATS, '"draft-key"', '"drafts-key"'),
     "new query argument": (
         "school/records.py",
         FORMATS,

@@ -32,9 +32,9 @@ from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
-from tests.e2e.report_cards.test_closed_terms import autumn_totals
+from tests.e2e.report_cards.term_totals import autumn_totals
 from tests.e2e.report_cards.year import start_year
-from tests.e2e.rollover.test_rollover import start
+from tests.e2e.rollover.next_year import start
 from tests.support.accounts import add_instructor, reset
 from tests.support.async_tests import async_test
 from tests.support.gradebook import paste, release

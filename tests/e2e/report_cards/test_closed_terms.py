@@ -17,7 +17,6 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import load_years, save_calendar, set_course_years, suggest_year_after
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.gradebook.explanation import format_term_totals
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import load_inbox
@@ -48,6 +47,7 @@ from lms_desktop.school.report_cards.term_reports import (
 )
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.laptop import add_laptop
+from tests.e2e.report_cards.term_totals import autumn_totals
 from tests.e2e.report_cards.year import Year, play, start_year
 from tests.support.archives import export_archive
 from tests.support.attendance import mark_lesson
@@ -59,16 +59,6 @@ from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.script_grading import grade
 
 OUT_OF_20 = CardStyle(scale=CardScale.TWENTY, rounding=50, uses_coefficients=True)
-
-
-async def autumn_totals(room: Classroom, *readers: Session) -> set[str]:
-    """Return Mia's total as these people see it, by default she and her teacher."""
-    mia = room.students[0]
-    totals = set()
-    for reader in readers or (room.instructor, mia):
-        book = await load_gradebook(reader, course=room.course, student=mia.person.number, former=True)
-        totals.add(dict(format_term_totals(book, book.lines[0]))["Autumn"])
-    return totals
 
 
 async def correct(

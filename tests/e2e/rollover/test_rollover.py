@@ -30,16 +30,9 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.rollover.provisioning import list_successors
 from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
+from tests.e2e.rollover.next_year import start
 from tests.support.async_tests import async_test
 from tests.support.rollover import class_lists, reach_last_day
-
-
-async def start(room: Classroom, choices: RolloverChoices | None = None) -> int:
-    """Start the next year, and return the ID of the only new course."""
-    plan = await preview_rollover(room.admin, choices)
-    assert await start_next_year(room.admin, plan) == []
-    (successor,) = await room.admin.query(list_successors, plan.year.id)
-    return successor.course
 
 
 @async_test

@@ -22,7 +22,7 @@ from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command
 from lms_desktop.school.years import SchoolYear
 from tests.school.discussions.debate import Debate
-from tests.school.test_deferred_keys import save_override, share
+from tests.school.shared_overrides import save_override, share
 from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, make_generation
 
 KEY = WrappedKey(1, b"key")
