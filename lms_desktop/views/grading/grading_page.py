@@ -412,9 +412,15 @@ class GradingPage(Page):
         )
         if current.submission != shown.submission or current.kind.has_posts or is_new_script:
             self._show_version(version)
-        elif self._failed_version is not None and self._failed_version not in current.versions:
-            self._show_version(version)  # Its key has since been rewrapped for this user.
+        elif self._failed_version is not None:
+            self.tasks.start(self._reopen_if_readable(self._failed_version), key="open")
         self._announce_new_work(shown, current)
+
+    async def _reopen_if_readable(self, version: SubmissionRow) -> None:
+        """Show a version that could not be opened, if a key has since been added for this user."""
+        with suppress(ClientError):  # The page already says why.
+            await self._cache.get(version)
+            await self._open(version)
 
     def _announce_new_work(self, shown: GradingRow, current: GradingRow) -> None:
         if shown.has_script and current.script.digest != shown.script.digest:
@@ -514,6 +520,7 @@ class GradingPage(Page):
         self._check_for_conflict(student)
 
     def _show_version(self, version: SubmissionRow | None) -> None:
+        self._failed_version = None
         self._returner.watch(None)
         self.form.versions.show_open(version)
         if self._row is not None and self._row.kind.has_scripts:
