@@ -15,6 +15,7 @@ import strings
 import zmq
 from hypothesis import HealthCheck, settings
 
+from lms_desktop.cli import admin
 from lms_desktop.sandbox import process as sandbox_process
 from lms_desktop.system import subprocesses
 from lms_desktop.system.drives import SIMULATED_DRIVES_VARIABLE
@@ -50,6 +51,9 @@ if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ soc
 # A failing test can leak a ZeroMQ context with open sockets, and pyzmq's finalizer would then block forever.
 # Leave such contexts to process exit.
 zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
+
+# Tests call `admin.main` in this process. A lower priority would starve every later test of the same worker.
+vars(admin)["lower_priority"] = lambda: None
 
 # pytest shows the values of a failed assertion only in test modules and in helpers that are listed here.
 pytest.register_assert_rewrite(

@@ -241,7 +241,6 @@ def test_service_app_doctor_and_admin_commands_name_the_version(
         with pytest.raises(NodeUnreachableError, match=advice):
             asyncio.run(node.link.hello(timeout_s=0.01))
     assert any(advice in str(finding) for finding in run_checks(folder) if finding.state is Health.FAULT)
-    monkeypatch.setattr(admin, "lower_priority", lambda: None)
     assert admin.main(["join", "--data", str(folder), "file"]) == 1
     assert advice in capsys.readouterr().err
     assert admin.main(["backup", "--data", str(folder), str(tmp_path)]) == 1

@@ -29,7 +29,6 @@ from tests.support.polling import eventually
 def answer_prompts(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
     key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
     monkeypatch.setattr("getpass.getpass", lambda _prompt: key)
-    monkeypatch.setattr(admin, "lower_priority", lambda: None)
 
 
 @pytest.fixture

@@ -206,7 +206,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     }
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
-        *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey"),
+        *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey", "StudentKeyConfirm"),
         *("KitRegister", "KitRevoke", "AdministratorAppoint", "CourseRepairKeys"),
         *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen", "DecisionUndo"),
         *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),

@@ -235,12 +235,13 @@ def test_a_typed_grade_is_the_terms_total_everywhere(classroom: Classroom) -> No
     play(classroom, scenario)
 
 
-def test_an_override_of_the_previous_release_stays_on_the_card_and_changes_no_total(
+def test_a_report_whose_issue_was_interrupted_reaches_the_student_after_the_term_closes(
     classroom: Classroom,
 ) -> None:
     async def scenario(year: Year) -> None:
         omar = classroom.instructor
-        report = TermReport(year.group, TermFigures(ReportedTotal(9000), ReportedTotal(9000)), "60%", "")
+        figures = TermFigures(ReportedTotal(9000), ReportedTotal(9000))
+        report = TermReport(year.group, figures, "60%", "", ReportedTotal(6000))
         await save_record(
             omar,
             report,
@@ -253,7 +254,7 @@ def test_an_override_of_the_previous_release_stays_on_the_card_and_changes_no_to
         await issuing.share_issued_grades(omar, await load_gradebook(omar, course=classroom.course))
         await paste(classroom, "2")
         await release(classroom, classroom.assignment)
-        assert await autumn_totals(classroom) == {"90%"}
+        assert await autumn_totals(classroom) == {"60%"}
         await issue_all(omar, classroom.course, year.term)
         assert [len(line.corrections) for line in (await year.grades()).lines] == [0, 1]
         assert [subject_grade(card.text.subjects[0]) for card in await year.release()] == ["60%", "No grade"]
