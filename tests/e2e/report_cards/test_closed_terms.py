@@ -39,11 +39,8 @@ from lms_desktop.school.records import list_records
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.term_reports import (
     IssuedGrade,
-    ReportedTotal,
     SubjectCoefficient,
     TermCorrection,
-    TermFigures,
-    TermReport,
 )
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.laptop import add_laptop
@@ -240,8 +237,8 @@ def test_a_report_whose_issue_was_interrupted_reaches_the_student_after_the_term
 ) -> None:
     async def scenario(year: Year) -> None:
         omar = classroom.instructor
-        figures = TermFigures(ReportedTotal(9000), ReportedTotal(9000))
-        report = TermReport(year.group, figures, "60%", "", ReportedTotal(6000))
+        sheet = await year.grades()
+        report = sheet.report(sheet.lines[0], ReportText("60%"))
         await save_record(
             omar,
             report,
