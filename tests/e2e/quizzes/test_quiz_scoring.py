@@ -98,7 +98,7 @@ def test_results_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
 def test_a_mark_never_applies_to_another_question(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(response_sources, "keyed_hash", lambda *_parts: bytes(32))
+    monkeypatch.setattr(response_sources, "derive_mark_slot", lambda *_parts: 0)
 
     async def run() -> None:
         student = classroom.students[0]

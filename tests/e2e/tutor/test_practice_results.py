@@ -197,7 +197,9 @@ def test_results_move_with_the_student_to_another_group(classroom: Classroom) ->
         await assign(una, yusuf, mia)
         await practise(mia, classroom.course, "Powers", is_correct=True)
         assert await class_tallies(una, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
-        assert await can_decrypt(tom, await stored_rows(classroom)) == [False, False]
+        # Keys are never removed, so Tom keeps what he could already read, but gets nothing new.
+        assert await can_decrypt(tom, await stored_rows(classroom)) == [True, False]
+        assert await class_tallies(tom, classroom.course) == {}
 
     asyncio.run(run())
 

@@ -255,7 +255,6 @@ def test_diagnostics_show_findings_and_save_bundle(ines: Actor, tmp_path: Path) 
     ines.press("doctor.save", settle=False)
     file = tmp_path / "diagnostics.zip"
     ines.choose_file(file)
-    ines.reauthenticate()
     ines.wait_until(lambda: file.exists() and not dialog.tasks.running)
     assert "logs/node.log" in zipfile.ZipFile(file).namelist()
     press_dialog_keys(ines, "doctor", "Escape")

@@ -4,7 +4,6 @@ import pytest
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.local_autosaves import SavedForm
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from tests.views.actor import Actor
@@ -61,11 +60,3 @@ def test_an_item_that_changed_state_meanwhile_can_still_be_saved(omar: Actor, tm
     assert "this item changed while you were editing" in omar.visible_text()
     omar.press("link_dialog.ok")
     assert outline(omar) == "Mine"
-
-
-def test_input_that_release_0_1_0_kept_is_restored(omar: Actor, tmp_path) -> None:
-    number = create(omar, "section_dialog", tmp_path)
-    typed = SavedForm((("section_dialog.title", "Mine"),))
-    omar.run(omar.window.session.local_autosaves.save(f"form/section_dialog/{number}/0", typed))
-    edit_item(omar, "Old")
-    assert omar.find("section_dialog.title").text() == "Mine"

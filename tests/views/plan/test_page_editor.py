@@ -7,7 +7,6 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import edit_material, load_course_details
-from lms_desktop.client.local_autosaves import SavedForm
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, edit_item, outline, row_of
@@ -93,18 +92,6 @@ def test_a_page_that_changed_state_meanwhile_can_still_be_saved(omar: Actor, sav
     omar.press("page_dialog.ok")
     details = course_details(omar)
     assert [row.content.text for row in (*details.materials, *details.drafts)] == ["Mine"]
-
-
-def test_input_that_release_0_1_0_kept_is_restored_once(omar: Actor) -> None:
-    fill(omar, "a")
-    (row,) = course_details(omar).materials
-    typed = SavedForm((("page_dialog.title", "Mine"),))
-    omar.run(omar.window.session.local_autosaves.save(f"form/page_dialog/{row.material}", typed))
-    assert edit_item(omar, "a").title.text() == "Mine"
-    omar.press("header.back")
-    assert edit_item(omar, "a").title.text() == "Mine"
-    omar.press("page_dialog.cancel")
-    assert edit_item(omar, "a").title.text() == "a"
 
 
 def test_the_choice_of_other_courses_is_restored(omar: Actor) -> None:

@@ -47,7 +47,6 @@ WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("CoefficientDialog", "SplitPagesDialog"), "one number"),
     "CloseTermDialog": "chooses the term to close, which must be decided each time",
     "AttachYearDialog": "chooses a course and one of the drives that are plugged in",
-    "YearSetupDialog": "read-only",
     **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "AppointmentDialog": "nobody is signed in, so there is no key to encrypt an autosave with",
     "CrashDialog": "read-only",
