@@ -21,7 +21,6 @@ from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import trigger_menu_item
 from tests.views.question_bank import (
-    old_school,  # noqa: F401
     open_bank,
 )
 
