@@ -1,14 +1,14 @@
 """The backup format: a signed index and the encrypted parts that it lists.
 
     index        "LMS backup FORMAT PROGRAM\\n" + a signed `BackupIndex`
-    part         wrapped part key (80 bytes) + XChaCha20-Poly1305(part key, content)
-      associated   "LMS/v1/backup-part\\0" + [cluster_id, kind, name]
+    part         two slots for the wrapped part key (160 bytes) + XChaCha20-Poly1305(part key, content)
+      associated   "LMS/v1/backup-part\\0" + [cluster_id, kind, name] + slots
       hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
       name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content hash), keyed with
                    BLAKE2b("LMS/v1/backup-names\\0" + genesis)
     content      `BackedUpEntries`, or [manifest, ...], or a chunk's bytes, or [[autosave, times], ...]
 
-Each part key is wrapped for the school's recovery key in a libsodium sealed box. A machine therefore cannot
+Each part key is wrapped for the header's `kits` in a libsodium sealed box. A machine therefore cannot
 decrypt its own backups, and needs no secret to extend another machine's: it skips parts whose names are in an
 earlier index. The hash allows integrity checks without a key. Names are keyed so that the folder alone does
 not reveal which files it contains.
@@ -79,6 +79,7 @@ class BackupHeader(Record):
     """Identifies a backup's school, the machine that made it, and the ledger state that it captures.
 
     Attributes:
+        kits: The public keys of the recovery kits that open it: the current one, then any pending one.
         created: The machine's local clock, in UTC milliseconds.
         index: The last entry included; `head`, `digest` and `timestamp` refer to it.
         program: The LMS Desktop version.
@@ -91,7 +92,7 @@ class BackupHeader(Record):
     id: Annotated[bytes, Meta(min_length=ID_BYTES, max_length=ID_BYTES)]
     machine: Number
     machine_public: Hash
-    recovery_public: Hash
+    kits: Annotated[tuple[Hash, ...], Meta(min_length=1, max_length=backup_parts.MAX_KITS)]
     epoch: Number
     created: DisplayTime
     index: Count

@@ -22,7 +22,7 @@ from lms_desktop.system import filesystem
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import Manifest
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.wire import WireError, decode, encode
+from lms_desktop.wire import Hash, WireError, decode, encode
 
 MIN_MARGIN_BYTES: Final = 1 << 20
 MAX_MARGIN_BYTES: Final = 64 << 20
@@ -168,12 +168,16 @@ class _Writer:
                 self._add_reusable_parts(layout.decode_index(raw))
         with contextlib.suppress(FileNotFoundError, ValueError, WireError):  # the last line may be truncated
             for line in filesystem.read(self._journal).decode("ascii").splitlines():
-                part = decode(BackupPart, bytes.fromhex(line))
-                self._reusable[part.name] = part
+                kits, part = decode(tuple[tuple[Hash, ...], BackupPart], bytes.fromhex(line))
+                if self._has_all_kits(kits):
+                    self._reusable[part.name] = part
 
     def _add_reusable_parts(self, index: layout.BackupIndex) -> None:
-        if self._source.trusts(index.header.machine_public):
+        if self._source.trusts(index.header.machine_public) and self._has_all_kits(index.header.kits):
             self._reusable.update((part.name, part) for part in index.parts)
+
+    def _has_all_kits(self, kits: tuple[bytes, ...]) -> bool:
+        return set(kits) >= set(self._source.header.kits)
 
     def _check_space(self) -> None:
         """Estimate the work, and fail before writing anything if it will not fit."""
@@ -225,11 +229,11 @@ class _Writer:
 
     def _write_part(self, kind: PartKind, name: bytes, content: bytes) -> None:
         header = self._source.header
-        ciphertext = backup_parts.encrypt_part(header.recovery_public, header.cluster_id, kind, name, content)
+        ciphertext = backup_parts.encrypt_part(header.kits, header.cluster_id, kind, name, content)
         part = BackupPart(kind, name, backup_parts.part_hash(ciphertext), len(ciphertext))
         self._destination.write_part(ciphertext)
         with self._journal.open("ab") as journal:
-            journal.write(encode(part).hex().encode("ascii") + b"\n")
+            journal.write(encode((header.kits, part)).hex().encode("ascii") + b"\n")
         self._parts[name] = part
         self._new.append(part)
         self._advance(part.size)

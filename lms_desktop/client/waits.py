@@ -6,7 +6,8 @@ from lms_desktop.client.batch import commit
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, format_formal_date
 from lms_desktop.school.deadlines import to_local
-from lms_desktop.school.waits import WaitCancel, WaitRow, list_cancellable_waits, list_waits
+from lms_desktop.school.people.people import get_person
+from lms_desktop.school.waits import WaitCancel, WaitKind, WaitRow, list_cancellable_waits, list_waits
 from lms_desktop.school.years import list_years
 
 
@@ -29,10 +30,23 @@ async def load_waiting_changes(session: Session) -> list[WaitingChange]:
 
 
 async def _describe(session: Session, wait: WaitRow) -> str:
-    text = _("{name} is removing the work of {year} from all computers, not before {date}.")
-    year_name = next((year.name for year in await session.query(list_years) if year.id == wait.subject), "")
+    name = wait.author_name
+    year_name = ""
+    match wait.kind:
+        case WaitKind.FREE:
+            text = _("{name} is removing the work of {year} from all computers, not before {date}.")
+            years = await session.query(list_years)
+            year_name = next((year.name for year in years if year.id == wait.subject), "")
+        case WaitKind.KIT:
+            text = _("{name} printed a new recovery kit. It will replace the old one, not before {date}.")
+        case WaitKind.PROBATION:
+            text = _(
+                "The recovery kit appointed {name}, who is a provisional administrator until at least {date}."
+            )
+            (person,) = await session.query(get_person, wait.subject)
+            name = person.name
     day = to_local(wait.not_before, session.zone).date()
-    return text.format(name=wait.author_name, year=year_name, date=format_formal_date(day))
+    return text.format(name=name, year=year_name, date=format_formal_date(day))
 
 
 async def cancel_waiting_change(session: Session, wait_id: int) -> None:

@@ -28,13 +28,19 @@ WAIT_DAYS: Final = 30
 WAIT_MS: Final = WAIT_DAYS * DAY
 REQUIRED_WITNESSES: Final = 2
 """If a wait has only one possible witness, that one is enough."""
+WAIT_CHANGES: Final = Changes.SCHOOL | Changes.PEOPLE | Changes.COURSES
+"""The areas that the end or cancellation of a wait can change."""
 
 
 class WaitKind(IntEnum):
-    """What is waiting."""
+    """What is waiting. The values index the audit messages."""
 
     FREE = 0
     """Freeing the files of a year. The subject is the year's ID."""
+    KIT = 1
+    """A new recovery kit. The subject is its generation."""
+    PROBATION = 2
+    """The full powers of an administrator whom the kit appointed. The subject is the person's ID."""
 
 
 class WaitState(IntEnum):
@@ -103,25 +109,36 @@ CREATE TABLE IF NOT EXISTS school_wait_witnesses (
 ) WITHOUT ROWID;
 """)
 
+OnEnd = Callable[[Database, WaitRow, CommandContext], object]
 OnCancel = Callable[[Database, WaitRow], object]
 MayCancel = Callable[[Database, WaitRow, int], bool]
 
 
 class _Hooks(NamedTuple):
-    on_cancel: OnCancel
-    may_cancel: MayCancel
+    on_end: OnEnd | None = None
+    on_cancel: OnCancel | None = None
+    may_cancel: MayCancel | None = None
 
 
-_HOOKS: Final[dict[WaitKind, _Hooks]] = {}
+_HOOKS: Final = dict.fromkeys(WaitKind, _Hooks())
 
 
 def register_wait_kind(
     kind: WaitKind,
-    on_cancel: OnCancel,
-    may_cancel: MayCancel,
+    on_end: OnEnd | None = None,
+    on_cancel: OnCancel | None = None,
+    may_cancel: MayCancel | None = None,
 ) -> None:
-    """Register what cancelling a wait undoes, and whether a person, given by ID, may cancel it."""
-    _HOOKS[kind] = _Hooks(on_cancel, may_cancel)
+    """Register what happens when a wait ends or is cancelled. Neither function may reject the command.
+
+    `may_cancel` receives a person's ID. Without it, nobody can send `WaitCancel` for this kind.
+    """
+    _HOOKS[kind] = _Hooks(on_end, on_cancel, may_cancel)
+
+
+def _may_cancel(db: Database, wait: WaitRow, person: int) -> bool:
+    may_cancel = _HOOKS[wait.kind].may_cancel
+    return may_cancel is not None and may_cancel(db, wait, person)
 
 
 def _select(db: Database, condition: str, *values: int) -> list[WaitRow]:
@@ -139,7 +156,7 @@ def list_waits(db: Database) -> list[WaitRow]:
 @query
 def list_cancellable_waits(db: Database, person: int) -> list[WaitRow]:
     """Return the running waits that a person may cancel."""
-    return [wait for wait in list_waits(db) if _HOOKS[wait.kind].may_cancel(db, wait, person)]
+    return [wait for wait in list_waits(db) if _may_cancel(db, wait, person)]
 
 
 def ended_waits(db: Database, kind: WaitKind) -> list[WaitRow]:
@@ -200,7 +217,8 @@ def cancel_wait(db: Database, wait_id: int) -> None:
     """Cancel a wait, if it is still running."""
     for wait in _if_running(db, wait_id):
         _stop(db, wait_id, WaitState.CANCELLED)
-        _HOOKS[wait.kind].on_cancel(db, wait)
+        if on_cancel := _HOOKS[wait.kind].on_cancel:
+            on_cancel(db, wait)
 
 
 def cancel_waits_by(db: Database, author: int) -> Changes:
@@ -208,13 +226,19 @@ def cancel_waits_by(db: Database, author: int) -> Changes:
     waits = [wait for wait in list_waits(db) if wait.author == author]
     for wait in waits:
         cancel_wait(db, wait.wait)
-    return Changes.SCHOOL if waits else Changes.NOTHING
+    return WAIT_CHANGES if waits else Changes.NOTHING
 
 
-def cancel_all_waits(db: Database) -> None:
-    """Cancel the running waits after a disaster recovery, which may have lost their cancellations."""
+def restart_waits(db: Database, ctx: CommandContext) -> None:
+    """Cancel the running waits after a disaster recovery, which may have lost their cancellations.
+
+    Those of a new kit or administrator start again from zero instead, because the school may have no other.
+    """
     for wait in list_waits(db):
-        cancel_wait(db, wait.wait)
+        if wait.kind in (WaitKind.KIT, WaitKind.PROBATION):
+            _restart(db, wait.wait, ctx)
+        else:
+            cancel_wait(db, wait.wait)
 
 
 def remove_witness(db: Database, machine: int, ctx: CommandContext) -> Changes:
@@ -226,7 +250,7 @@ def remove_witness(db: Database, machine: int, ctx: CommandContext) -> Changes:
         return Changes.NOTHING
     for wait in list_waits(db):
         _settle(db, wait, ctx)
-    return Changes.SCHOOL
+    return WAIT_CHANGES
 
 
 def _settle(db: Database, wait: WaitRow, ctx: CommandContext) -> bool:
@@ -239,6 +263,8 @@ def _settle(db: Database, wait: WaitRow, ctx: CommandContext) -> bool:
     if witnessed < min(REQUIRED_WITNESSES, possible):
         return False
     _stop(db, wait.wait, WaitState.ENDED)
+    if on_end := _HOOKS[wait.kind].on_end:
+        on_end(db, wait, ctx)
     return True
 
 
@@ -259,6 +285,8 @@ def _require_running(db: Database, wait_id: int) -> WaitRow:
     900,
     N_("{who} tried to confirm the end of a waiting period."),
     N_("{who} confirmed the end of the waiting period for freeing a year's files."),
+    N_("{who} confirmed the end of the waiting period for a new recovery kit."),
+    N_("{who} confirmed the end of the waiting period for a new administrator."),
     signers=(PrincipalKind.MACHINE,),
 )
 def _apply_wait_witness(db: Database, command: WaitWitness, ctx: CommandContext) -> RuleResult:
@@ -272,7 +300,7 @@ def _apply_wait_witness(db: Database, command: WaitWitness, ctx: CommandContext)
     sql = "UPDATE school_wait_witnesses SET has_witnessed = 1 WHERE wait = ? AND machine = ?"
     db.execute(sql, (wait.wait, ctx.author))
     has_ended = _settle(db, wait, ctx)
-    return RuleResult((wait.wait, has_ended), Changes.SCHOOL)
+    return RuleResult((wait.wait, has_ended), WAIT_CHANGES, count=int(wait.kind))
 
 
 @rule(
@@ -280,9 +308,10 @@ def _apply_wait_witness(db: Database, command: WaitWitness, ctx: CommandContext)
     901,
     N_("{who} tried to cancel a change during its waiting period."),
     N_("{who} cancelled the freeing of a year's files."),
+    N_("{who} cancelled a new recovery kit."),
 )
 def _apply_wait_cancel(db: Database, command: WaitCancel, ctx: CommandContext) -> RuleResult:
     wait = _require_running(db, command.wait)
-    require(_HOOKS[wait.kind].may_cancel(db, wait, ctx.author), Outcome.NOT_ADMINISTRATOR)
+    require(_may_cancel(db, wait, ctx.author), Outcome.NOT_ADMINISTRATOR)
     cancel_wait(db, wait.wait)
-    return RuleResult((wait.wait,), Changes.SCHOOL)
+    return RuleResult((wait.wait,), WAIT_CHANGES, count=int(wait.kind))

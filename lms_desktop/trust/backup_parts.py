@@ -1,7 +1,9 @@
 """Encryption, names and hashes of the parts of a backup. `backup.format` describes the layout."""
 
+from collections.abc import Sequence
 from typing import Final
 
+from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.primitives import (
     AEAD_OVERHEAD,
     BOX_OVERHEAD,
@@ -17,7 +19,10 @@ from lms_desktop.trust.primitives import (
 )
 from lms_desktop.wire import encode
 
-PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + AEAD_OVERHEAD
+MAX_KITS: Final = 2
+_SLOT_BYTES: Final = BOX_OVERHEAD + KEY_BYTES
+_SLOTS_BYTES: Final = MAX_KITS * _SLOT_BYTES
+PART_OVERHEAD: Final = _SLOTS_BYTES + AEAD_OVERHEAD
 _PART_TAG = domain_tag("backup-part")
 _FILE_TAG = domain_tag("backup-file")
 _NAME_TAG = domain_tag("backup-name")
@@ -45,10 +50,15 @@ def part_hash(ciphertext: bytes) -> bytes:
     return tagged_hash(_FILE_TAG, ciphertext)
 
 
-def encrypt_part(recovery_public: bytes, cluster_id: bytes, kind: int, name: bytes, content: bytes) -> bytes:
-    """Encrypt a part with a random key. Return the key wrapped for the recovery key, then the ciphertext."""
+def encrypt_part(kits: Sequence[bytes], cluster_id: bytes, kind: int, name: bytes, content: bytes) -> bytes:
+    """Encrypt a part with a random key, for the public keys of one or two recovery kits.
+
+    Returns:
+        Two slots for the wrapped key, then the ciphertext. An unused slot is filled with zeros.
+    """
     key = random_bytes(KEY_BYTES)
-    return encrypt_box(recovery_public, key) + encrypt(key, content, _associated_data(cluster_id, kind, name))
+    slots = b"".join(encrypt_box(public, key) for public in kits).ljust(_SLOTS_BYTES, b"\0")
+    return slots + encrypt(key, content, _associated_data(cluster_id, kind, name) + slots)
 
 
 def decrypt_part(key: EncryptionKey, cluster_id: bytes, kind: int, name: bytes, ciphertext: bytes) -> bytes:
@@ -57,9 +67,12 @@ def decrypt_part(key: EncryptionKey, cluster_id: bytes, kind: int, name: bytes, 
     Raises:
         DecryptionError: The key is wrong, or the part was modified or renamed.
     """
-    wrapped_key_size = BOX_OVERHEAD + KEY_BYTES
-    part_key = key.decrypt_box(ciphertext[:wrapped_key_size])
-    return decrypt(part_key, ciphertext[wrapped_key_size:], _associated_data(cluster_id, kind, name))
+    slots = ciphertext[:_SLOTS_BYTES]
+    try:
+        part_key = key.decrypt_box(slots[:_SLOT_BYTES])
+    except DecryptionError:
+        part_key = key.decrypt_box(slots[_SLOT_BYTES:])
+    return decrypt(part_key, ciphertext[_SLOTS_BYTES:], _associated_data(cluster_id, kind, name) + slots)
 
 
 def _associated_data(cluster_id: bytes, kind: int, name: bytes) -> bytes:

@@ -19,6 +19,7 @@ class FakeSource:
 
     def __init__(self) -> None:
         self.key = SigningKey(bytes([9]) * 32)
+        self.kits: tuple[bytes, ...] = (RECOVERY.public,)
         self.genesis = GENESIS
         self.rows = [BackedUpEntry(1, 3, 0, GENESIS)]
         self.raw_manifests: list[bytes] = []
@@ -43,7 +44,7 @@ class FakeSource:
             bytes([self._day]) * 16,
             2,
             self.key.public,
-            RECOVERY.public,
+            self.kits,
             1,
             1_700_000_000_000 + self._day * 86_400_000 + self._minute * 60_000,
             len(self.rows),

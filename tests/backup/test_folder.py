@@ -258,7 +258,7 @@ def test_substituted_part_is_detected_with_the_recovery_key(tmp_path: Path, kind
     path = back_up(tmp_path, school).path
     backup = folders.read_index(path)
     victim = next(part for part in backup.parts if part.kind is kind)
-    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, kind, victim.name, b"\x90")
+    encrypted = backup_parts.encrypt_part([RECOVERY.public], CLUSTER, kind, victim.name, b"\x90")
     other = replace(victim, hash=backup_parts.part_hash(encrypted), size=len(encrypted))
     forged_path = folders.part_path(path.parent, other.hash)
     forged_path.parent.mkdir(exist_ok=True)

@@ -99,7 +99,7 @@ def test_arbitrary_bytes_are_rejected(raw: bytes) -> None:
 
 def test_part_decrypts_only_with_its_key_and_context() -> None:
     name = bytes(32)
-    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    encrypted = backup_parts.encrypt_part([RECOVERY.public], CLUSTER, PartKind.CHUNK, name, b"content")
     part = BackupPart(PartKind.CHUNK, name, backup_parts.part_hash(encrypted), len(encrypted))
     assert layout.decrypt_part(RECOVERY, CLUSTER, part, encrypted) == b"content"
     others = [
@@ -115,7 +115,7 @@ def test_part_decrypts_only_with_its_key_and_context() -> None:
 
 def test_corruption_of_any_part_byte_is_detected() -> None:
     name = bytes(32)
-    encrypted = backup_parts.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    encrypted = backup_parts.encrypt_part([RECOVERY.public], CLUSTER, PartKind.CHUNK, name, b"content")
     part = BackupPart(PartKind.CHUNK, name, backup_parts.part_hash(encrypted), len(encrypted))
     for offset in range(len(encrypted)):
         altered = bytearray(encrypted)

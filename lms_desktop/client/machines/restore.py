@@ -153,7 +153,7 @@ async def restore_school(
     recovery = parse_recovery_key(recovery_key)
     with _convert_backup_errors():
         backup_index = await asyncio.to_thread(folders.read_restorable_index, backup)
-    if backup_index.header.recovery_public != recovery.encryption.public:
+    if recovery.encryption.public not in backup_index.header.kits:
         raise InvalidInputError(
             _("This recovery key is for a different school."),
             hint=_("Use the recovery kit for {school}.").format(school=backup_index.header.school),

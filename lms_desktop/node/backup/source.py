@@ -128,7 +128,7 @@ class LedgerSource:
             id=random_bytes(layout.ID_BYTES),
             machine=machine[0],
             machine_public=self.key.public,
-            recovery_public=genesis.recovery_public,
+            kits=(genesis.recovery_public,),
             epoch=epoch,
             created=now_ms,
             index=index,

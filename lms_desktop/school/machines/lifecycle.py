@@ -52,7 +52,7 @@ from lms_desktop.school.schema import (
     multiline,
     validate_field,
 )
-from lms_desktop.school.waits import cancel_all_waits
+from lms_desktop.school.waits import restart_waits
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.primitives import is_valid_encryption_key
@@ -355,7 +355,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
             " WHERE machine = ?",
             (info.host, info.port, info.files_port, info.incarnation, command.machine),
         )
-    cancel_all_waits(db)
+    restart_waits(db, ctx)
     insert(
         db,
         "school_epochs",

@@ -116,9 +116,7 @@ def rewrite(
     header = backup.header
     (part,) = [part for part in backup.parts if part.kind is PartKind.ENTRIES]
     content = change(backup, folders.read_decrypted_part(path.parent, header, part, key.encryption))
-    encrypted = backup_parts.encrypt_part(
-        header.recovery_public, header.cluster_id, part.kind, part.name, content
-    )
+    encrypted = backup_parts.encrypt_part(header.kits, header.cluster_id, part.kind, part.name, content)
     other = BackupPart(part.kind, part.name, backup_parts.part_hash(encrypted), len(encrypted))
     target = folders.part_path(path.parent, other.hash)
     target.parent.mkdir(exist_ok=True)
