@@ -12,6 +12,7 @@ import errno
 import secrets
 import shutil
 from collections.abc import Callable, Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Protocol
 
@@ -27,19 +28,20 @@ from lms_desktop.trust import backup_parts
 
 DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
 _DAY_MS = 86_400_000
+FORMER_KIT_RETENTION_MS = 90 * _DAY_MS
 
 
 class Destination(Protocol):
     """Where a backup is written. Every method may raise `BackupError` or `OSError`."""
 
     def read_indexes(self) -> Iterator[bytes]:
-        """Yield the serialised indexes of the existing backups. The caller verifies their signatures."""
+        """Yield the serialised indexes of the existing backups, most up to date first."""
 
     def require_space(self, needed: int) -> None:
         """Raise `BackupFolderFullError` unless this many bytes are free."""
 
-    def is_intact(self, part: BackupPart) -> bool:
-        """Read a part back, and return whether it has its size and hash."""
+    def check_and_mend(self, part: BackupPart) -> bool:
+        """Read a part back, and return whether a copy is intact. If so, write any copy that is not."""
 
     def write_part(self, ciphertext: bytes) -> None:
         """Store an encrypted part under its hash."""
@@ -61,8 +63,9 @@ def open_folder(
     try:
         school_dir.mkdir(exist_ok=True)
         (school_dir / "parts").mkdir(exist_ok=True)
+        (school_dir / folders.COPIES_DIR).mkdir(exist_ok=True)
         with folders.write_lock(school_dir) as refresh_lock:
-            for leftover in (*school_dir.glob("*.new"), *school_dir.glob("parts/*/*.new")):
+            for leftover in list(school_dir.rglob("*.new")):
                 filesystem.remove(leftover, missing_ok=True)
             yield _Folder(school_dir, refresh_lock, keep, reuse_unchanged)
         filesystem.fsync_directory(school_dir)
@@ -82,7 +85,7 @@ class _Folder:
     def read_indexes(self) -> Iterator[bytes]:
         for listing in folders.list_backups(self._school_dir):
             if listing.header is not None:
-                yield filesystem.read(listing.path)
+                yield folders.read_signed_index(listing.path)[0]
 
     def require_space(self, needed: int) -> None:
         free = shutil.disk_usage(self._school_dir).free
@@ -97,12 +100,20 @@ class _Folder:
                 hint=translatable("Free up space, keep fewer backups, or choose another folder."),
             )
 
-    def is_intact(self, part: BackupPart) -> bool:
+    def check_and_mend(self, part: BackupPart) -> bool:
         self._refresh_lock()
-        try:
-            folders.read_part(self._school_dir, part)
-        except CorruptBackupError:
+        ciphertext = None
+        damaged = []
+        for path in folders.part_paths(self._school_dir, part):
+            try:
+                ciphertext = folders.read_part_copy(self._school_dir, part, path)
+            except CorruptBackupError:
+                damaged.append(path)
+        if ciphertext is None:
             return False
+        for path in damaged:
+            path.parent.mkdir(exist_ok=True)
+            _write_file(path, ciphertext, read_back=True)
         return True
 
     def write_part(self, ciphertext: bytes) -> None:
@@ -116,11 +127,14 @@ class _Folder:
         path = self._find_identical(index) if self._reuse_unchanged else None
         if path is None:
             path = self._school_dir / folders.index_file_name(index.header)
-            _write_file(path, raw_index, read_back=True)
-            filesystem.fsync_directory(self._school_dir)
+        else:
+            raw_index, _index = folders.read_signed_index(path)
+        for target in (folders.index_copy_path(path), path):
+            _write_file(target, raw_index, read_back=True)
+            filesystem.fsync_directory(target.parent)
         self._refresh_lock()
         if self._keep is not None:
-            self._prune(path, self._keep)
+            self._prune(path, index.header, self._keep)
         return path
 
     def _find_identical(self, index: BackupIndex) -> Path | None:
@@ -133,11 +147,11 @@ class _Folder:
             if latest.header is None or latest.header.created // _DAY_MS != header.created // _DAY_MS:
                 return None
             is_same = replace(latest.header, id=header.id, created=header.created) == header
-            if is_same and folders.read_index(latest.path).parts == index.parts:
+            if is_same and folders.read_index(latest.path).all_parts == index.all_parts:
                 return latest.path
         return None
 
-    def _prune(self, newest: Path, keep: int) -> None:
+    def _prune(self, newest: Path, header: layout.BackupHeader, keep: int) -> None:
         """Delete all but the `keep` most up-to-date backups, then any unreferenced parts.
 
         Only good backups count against a good one, and none is deleted unless `newest` is good.
@@ -148,19 +162,38 @@ class _Folder:
         good = [listing.path for listing in listings if not listing.problem]
         kept = {newest, *readable[:keep]}
         kept.update(good[:keep] if newest in good else good)
+        kept.update(_last_backups_of_former_kits(listings, header))
         for path in readable:
             if path not in kept:
                 filesystem.remove(path, missing_ok=True)
         if any(listing.parts_unknown for listing in listings):
             return
-        referenced = set[str]()
+        referenced = {path.name for path in kept}
         for path in kept:
-            referenced.update(part.hash.hex() for part in folders.read_index(path).parts)
-        unreferenced = [path for path in self._school_dir.glob("parts/??/*") if path.name not in referenced]
+            referenced.update(part.hash.hex() for part in folders.read_index(path).all_parts)
+        stored = chain(self._school_dir.glob("parts/??/*"), self._school_dir.glob(f"{folders.COPIES_DIR}/*"))
+        unreferenced = [path for path in stored if path.name not in referenced]
         for path in unreferenced:
             filesystem.remove(path, missing_ok=True)
         for directory in {path.parent for path in unreferenced}:
             filesystem.fsync_directory(directory)
+
+
+def _last_backups_of_former_kits(
+    listings: list[folders.BackupListing], newest: layout.BackupHeader
+) -> set[Path]:
+    """Return the last good backup for each kit that does not open `newest`, unless it has expired.
+
+    Otherwise a thief who replaced the kit could wait for the last backup that the school can open to rotate.
+    """
+    paths: dict[bytes, Path] = {}
+    for listing in listings:
+        header = listing.header
+        if header is None or listing.problem or newest.created - header.created > FORMER_KIT_RETENTION_MS:
+            continue
+        for kit in set(header.kits).difference(newest.kits):
+            paths.setdefault(kit, listing.path)
+    return set(paths.values())
 
 
 def write_part_file(school_dir: Path, data: bytes) -> None:

@@ -3,6 +3,7 @@
     FOLDER/lms-backup-<school>/       <school>: the first 16 hex digits of the cluster ID
       backup-<UTC time>-<id>.list     one index per backup, written last
       parts/ab/<hash in hex>          encrypted parts, shared between backups
+      copies/<file name>              a second copy of each index, and of each part that is not a chunk
       drive                           a random ID, by which scheduled backups recognise the drive
       writing                         the lock file, naming the writer's host and process
 
@@ -42,6 +43,7 @@ from lms_desktop.trust.envelope import ZERO_HASH
 from lms_desktop.trust.primitives import EncryptionKey
 
 PREFIX: Final = "lms-backup-"
+COPIES_DIR: Final = "copies"
 LOCK_FILE: Final = "writing"
 LOCK_STALE_S: Final = 600.0
 """Another machine's lock is considered abandoned after this long without a refresh."""
@@ -88,6 +90,17 @@ def part_path(school_dir: Path, hash_of_part: bytes) -> Path:
     """Return the path of a part within a school's subfolder."""
     digits = hash_of_part.hex()
     return school_dir / "parts" / digits[:2] / digits
+
+
+def part_paths(school_dir: Path, part: BackupPart) -> list[Path]:
+    """Return where a part is stored. It has a second copy unless its loss would cost only one file."""
+    path = part_path(school_dir, part.hash)
+    return [path] if part.kind is PartKind.CHUNK else [path, school_dir / COPIES_DIR / path.name]
+
+
+def index_copy_path(path: Path) -> Path:
+    """Return the path of the second copy of an index."""
+    return path.parent / COPIES_DIR / path.name
 
 
 def list_backups(folder: Path) -> list[BackupListing]:
@@ -161,11 +174,42 @@ def latest_backup(folder: Path) -> Path:
 
 
 def read_index(path: Path) -> BackupIndex:
-    """Read a backup's index file and verify its signature.
+    """Read a backup's index, or else its second copy, and verify its signature.
 
     Raises:
         BackupError: The index is unreadable, is corrupt or has an unsupported format.
     """
+    return read_signed_index(path)[1]
+
+
+def read_signed_index(path: Path) -> tuple[bytes, BackupIndex]:
+    """Like `read_index`, but also return the bytes of the intact copy."""
+    try:
+        return _read_index_file(path)
+    except BackupError:
+        with contextlib.suppress(BackupError):
+            return _read_index_file(index_copy_path(path))
+        raise
+
+
+def require_readable(path: Path) -> None:
+    """Raise `BackupFolderUnavailableError` unless the drive still returns the index at `path`."""
+    try:
+        with contextlib.suppress(OSError):
+            _read_uncached(index_copy_path(path), 1)
+            return
+        _read_uncached(path, 1)
+    except OSError as error:
+        raise unavailable_error(path, error) from error
+
+
+def _read_uncached(path: Path, max_bytes: int) -> bytes:
+    with filesystem.retry_if_locked(path.open, "rb") as file:
+        drop_page_cache(file.fileno())
+        return file.read(max_bytes)
+
+
+def _read_index_file(path: Path) -> tuple[bytes, BackupIndex]:
     try:
         with filesystem.retry_if_locked(path.open, "rb") as file:
             size = path.stat().st_size  # `read` allocates as much as it is asked for.
@@ -175,7 +219,7 @@ def read_index(path: Path) -> BackupIndex:
     if len(raw) > layout.MAX_INDEX_BYTES:
         raise CorruptBackupError(translatable("The backup index is too large"), location=str(path))
     try:
-        return layout.decode_index(raw)
+        return raw, layout.decode_index(raw)
     except BackupError as error:
         error.location = error.location or path.name
         raise
@@ -197,23 +241,29 @@ def drop_page_cache(descriptor: int) -> None:
 
 
 def read_part(school_dir: Path, part: BackupPart) -> bytes:
-    """Read a part's ciphertext and verify its size and hash.
+    """Read a part's ciphertext from its first intact copy.
 
     Raises:
-        CorruptBackupError: The part is missing or does not match.
+        CorruptBackupError: Every copy is missing, is on a bad sector, or has the wrong size or hash.
         BackupFolderUnavailableError: The folder cannot be read.
     """
-    path = part_path(school_dir, part.hash)
+    *others, last = part_paths(school_dir, part)
+    for path in others:
+        with contextlib.suppress(CorruptBackupError):
+            return read_part_copy(school_dir, part, path)
+    return read_part_copy(school_dir, part, last)
+
+
+def read_part_copy(school_dir: Path, part: BackupPart, path: Path) -> bytes:
+    """Like `read_part`, for one of the `part_paths`."""
     try:
-        with filesystem.retry_if_locked(path.open, "rb") as file:
-            drop_page_cache(file.fileno())
-            ciphertext = file.read(part.size + 1)
-    except FileNotFoundError as error:
-        if not school_dir.is_dir():
-            raise unavailable_error(school_dir, error) from error
-        raise _corrupt_part_error(translatable("Part of the backup is missing"), path) from error
+        ciphertext = _read_uncached(path, part.size + 1)
     except OSError as error:
-        raise unavailable_error(path, error) from error
+        if isinstance(error, PermissionError) or not os.path.isdir(school_dir):  # noqa: PTH112 (never raises)
+            raise unavailable_error(path, error) from error
+        raise _corrupt_part_error(
+            translatable("Part of the backup is missing or unreadable"), path
+        ) from error
     if len(ciphertext) != part.size or backup_parts.part_hash(ciphertext) != part.hash:
         raise _corrupt_part_error(translatable("Part of the backup is damaged"), path)
     return ciphertext
@@ -381,7 +431,7 @@ def _corrupt_part_error(message: Text, path: Path) -> CorruptBackupError:
 
 def _damaged_log_error(path: Path) -> CorruptBackupError:
     return CorruptBackupError(
-        translatable("This backup was made from damaged records, and cannot be restored"),
+        translatable("This backup was made from damaged records, and cannot restore the school by itself"),
         location=path.name,
-        hint=translatable("Choose an earlier backup. Keep this one too, because it has the later work."),
+        hint=translatable("Keep it. A repair combines it with your other backups and computers."),
     )

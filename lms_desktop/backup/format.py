@@ -6,7 +6,7 @@
       hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
       name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content hash), keyed with
                    BLAKE2b("LMS/v1/backup-names\\0" + genesis)
-    content      `BackedUpEntries`, or [manifest, ...], or a chunk's bytes, or [[autosave, times], ...]
+    content      `BackedUpEntries`, `WaitingChanges`, [manifest, ...], a chunk, or [[autosave, times], ...]
 
 Each part key is wrapped for the header's `kits` in a libsodium sealed box. A machine therefore cannot
 decrypt its own backups, and needs no secret to extend another machine's: it skips parts whose names are in an
@@ -41,7 +41,7 @@ VERSION: Final = 4
 """The format number. Formats 1 to 3 belong to versions that were never published."""
 ID_BYTES: Final = 16
 MAX_INDEX_BYTES: Final = 512 << 20
-"""The largest index file, which is enough to list 7 million parts."""
+"""The largest index file, which is enough to list 4 million small files."""
 MAX_CONTENT_BYTES: Final = 8 << 20
 """The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
 MAX_PART_BYTES: Final = MAX_CONTENT_BYTES + backup_parts.PART_OVERHEAD
@@ -61,10 +61,14 @@ class PartKind(IntEnum):
     MANIFESTS = 2
     CHUNK = 3
     VALUES = 4
+    WAITING = 5
 
 
 class BackupCounts(Record):
-    """Totals for a backup. `missing` counts files and autosaves that the backing-up machine did not have."""
+    """Totals for a backup. `missing` counts files and autosaves that the backing-up machine did not have.
+
+    `waiting` counts the changes that had not synced yet.
+    """
 
     people: Count
     courses: Count
@@ -73,6 +77,7 @@ class BackupCounts(Record):
     files: Count
     bytes: Count
     missing: Count
+    waiting: Count = 0
 
 
 class BackupHeader(Record):
@@ -82,9 +87,10 @@ class BackupHeader(Record):
         kits: The public keys of the recovery kits that open it: the current one, then any pending one.
         created: The machine's local clock, in UTC milliseconds.
         index: The last entry included; `head`, `digest` and `timestamp` refer to it.
+        digest: None if the machine had crashed before it saved the state of that entry.
         program: The LMS Desktop version.
-        is_damaged: The machine's log had altered or unreadable entries, so this backup cannot be restored by
-            itself. It has the files and every entry that could be read.
+        is_damaged: The machine's log had altered or unreadable entries, so a repair needs another source
+            for those. The backup has the files and every entry that could be read.
     """
 
     cluster_id: Hash
@@ -97,7 +103,7 @@ class BackupHeader(Record):
     created: DisplayTime
     index: Count
     head: Hash
-    digest: Hash
+    digest: Hash | None
     timestamp: DisplayTime
     counts: BackupCounts
     program: DisplayLine
@@ -113,14 +119,33 @@ class BackupPart(Record, gc=False):
     size: Annotated[int, Meta(ge=backup_parts.PART_OVERHEAD, le=MAX_PART_BYTES)]
 
 
+class BackedUpFile(Record, gc=False):
+    """A file's keyed name, and the positions in `BackupIndex.all_parts` of its manifest and chunks."""
+
+    name: Hash
+    parts: Annotated[tuple[Count, ...], Meta(max_length=MAX_INDEX_BYTES // 64)]
+
+
 class BackupIndex(SignedRecord):
-    """A backup's header and parts, signed by the machine named in the header."""
+    """A backup's header and parts, signed by the machine named in the header.
+
+    Attributes:
+        carried: Parts of earlier backups, for files that the machine lacks (see `last_copies`). The machine
+            does not vouch for them, and they may be encrypted for an earlier kit.
+    """
 
     TAG = domain_tag("backup")
     MAX_BYTES = MAX_INDEX_BYTES - 1024  # leaves room for the first line
 
     header: BackupHeader
     parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_INDEX_BYTES // 64)]
+    carried: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_INDEX_BYTES // 64)] = ()
+    files: Annotated[tuple[BackedUpFile, ...], Meta(max_length=MAX_INDEX_BYTES // 64)] = ()
+
+    @property
+    def all_parts(self) -> tuple[BackupPart, ...]:
+        """Its own parts, followed by the carried ones."""
+        return self.parts + self.carried
 
 
 class BackedUpEntry(Record):
@@ -139,6 +164,21 @@ class BackedUpEntries(Record):
     entries: Annotated[tuple[BackedUpEntry, ...], Meta(max_length=MAX_CONTENT_BYTES // 4)]
 
 
+class WaitingChange(Record):
+    """A signed command that had not reached the log. `queued_ms` is the machine's UTC time of saving."""
+
+    envelope: bytes
+    queued_ms: int
+
+
+class WaitingChanges(Record):
+    """Changes that were waiting on a machine whose log ended at `index`, with the hash `head`."""
+
+    index: Count
+    head: Hash
+    changes: Annotated[tuple[WaitingChange, ...], Meta(max_length=MAX_CONTENT_BYTES // 64)]
+
+
 # --- Indexes ---
 
 _FIRST_LINE: Final = re.compile(MAGIC + rb"(\d{1,9})(?: ([!-~]{1,64}))?\n")
@@ -149,13 +189,19 @@ backup.
 """
 
 
-def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: SigningKey) -> bytes:
+def encode_index(
+    header: BackupHeader,
+    parts: Sequence[BackupPart],
+    key: SigningKey,
+    carried: Iterable[BackupPart] = (),
+    files: Iterable[BackedUpFile] = (),
+) -> bytes:
     """Serialise and sign a backup index.
 
     Raises:
         WireError: There are too many parts.
     """
-    signed = BackupIndex(header, tuple(parts)).sign(b"", key).raw
+    signed = BackupIndex(header, tuple(parts), tuple(carried), tuple(files)).sign(b"", key).raw
     return b"%s%d %s\n" % (MAGIC, VERSION, header.program.encode()) + signed
 
 
@@ -189,6 +235,9 @@ def decode_index(raw: bytes) -> BackupIndex:
             raise _newer_backup_error(program) from error
         raise _corrupt_index_error() from error
     if not index.verify(b"", index.header.machine_public) or index.header.program != program:
+        raise _corrupt_index_error()
+    count = len(index.all_parts)
+    if any(position >= count for file in index.files for position in file.parts):
         raise _corrupt_index_error()
     return index
 

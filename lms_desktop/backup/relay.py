@@ -40,7 +40,7 @@ _FRAME_HEADER: Final = struct.Struct(">BI")
 class _Operation(IntEnum):
     NEXT_INDEX = 1
     REQUIRE_SPACE = 2
-    IS_INTACT = 3
+    CHECK_AND_MEND = 3
     WRITE_PART = 4
     COMMIT = 5
 
@@ -64,8 +64,8 @@ class RelayedDestination:
     def require_space(self, needed: int) -> None:
         self._call(_Operation.REQUIRE_SPACE, encode(needed))
 
-    def is_intact(self, part: BackupPart) -> bool:
-        return decode(bool, self._call(_Operation.IS_INTACT, encode(part)))
+    def check_and_mend(self, part: BackupPart) -> bool:
+        return decode(bool, self._call(_Operation.CHECK_AND_MEND, encode(part)))
 
     def write_part(self, ciphertext: bytes) -> None:
         self._call(_Operation.WRITE_PART, ciphertext)
@@ -130,10 +130,12 @@ class RelayServer:
             match _Operation(operation):
                 case _Operation.NEXT_INDEX:
                     response = next(indexes, b"")
+                    if not response:
+                        indexes = destination.read_indexes()
                 case _Operation.REQUIRE_SPACE:
                     destination.require_space(decode(int, data))
-                case _Operation.IS_INTACT:
-                    response = encode(destination.is_intact(decode(BackupPart, data)))
+                case _Operation.CHECK_AND_MEND:
+                    response = encode(destination.check_and_mend(decode(BackupPart, data)))
                 case _Operation.WRITE_PART:
                     destination.write_part(data)
                 case _Operation.COMMIT:

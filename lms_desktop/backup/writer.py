@@ -1,11 +1,12 @@
 """Writes incremental backups. New parts are encrypted, written, then read back and verified.
 
 The index is written last and renamed into place, so a backup appears atomically. A journal on the local disk
-lists the parts of an interrupted backup, which the next one reuses.
+lists the parts of an interrupted backup, which the next one reuses. The journal is optional, so that a
+computer whose disk is full can still be backed up.
 """
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
@@ -17,10 +18,11 @@ from lms_desktop.backup.destination import Destination, open_folder, read_back_e
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupHeader, BackupPart, PartKind
+from lms_desktop.backup.last_copies import FileTable
 from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
 from lms_desktop.trust import backup_parts
-from lms_desktop.trust.manifest import Manifest
+from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import Hash, WireError, decode, encode
 
@@ -28,7 +30,7 @@ MIN_MARGIN_BYTES: Final = 1 << 20
 MAX_MARGIN_BYTES: Final = 64 << 20
 """Extra free space required for indexes and filesystem overhead. It grows with the school's size."""
 TARGET_PART_BYTES: Final = 1 << 20
-MAX_MANIFESTS_PER_PART: Final = 4096
+MAX_ITEMS_PER_PART: Final = 4096
 
 
 class BackupSource(Protocol):
@@ -52,6 +54,12 @@ class BackupSource(Protocol):
 
     def values(self) -> Iterator[bytes]:
         """Yield the contents of the parts that hold autosaves."""
+
+    def waiting(self) -> Iterator[bytes]:
+        """Yield the contents of the parts that hold changes that have not synced."""
+
+    def lost_manifests(self) -> Iterable[bytes]:
+        """Return the hashes of the referenced manifests that `manifests` could not yield."""
 
     def manifests(self) -> Iterator[bytes]:
         """Yield each referenced manifest that is stored locally, in a stable order."""
@@ -108,7 +116,7 @@ def write_to(
 
     Raises:
         BackupError: The backup failed.
-        OSError: The journal or the destination cannot be written.
+        OSError: The destination cannot be written.
     """
     return _Writer(destination, source, journal, progress).write()
 
@@ -126,6 +134,7 @@ class _Writer:
         self._parts: dict[bytes, BackupPart] = {}
         self._new: list[BackupPart] = []
         self._incomplete_blobs = 0
+        self._files = FileTable()
         self._done = 0
         self._total = 0
 
@@ -136,13 +145,16 @@ class _Writer:
             self._put(PartKind.ENTRIES, backup_parts.content_hash(content), content)
         for content in self._source.values():
             self._put(PartKind.VALUES, backup_parts.content_hash(content), content)
-        for batch in _batches(self._source.manifests()):
+        for content in self._source.waiting():
+            self._put(PartKind.WAITING, backup_parts.content_hash(content), content)
+        for batch in split_into_batches(self._source.manifests()):
             content = layout.encode_manifests(batch)
-            self._put(PartKind.MANIFESTS, backup_parts.content_hash(content), content)
-        for raw in self._source.manifests():
-            self._put_blob(Manifest.decode(raw))
+            manifests_part = self._put(PartKind.MANIFESTS, backup_parts.content_hash(content), content)
+            for raw in batch:
+                self._put_blob(raw, manifests_part)
+        self._carry_last_copies()
         for part in self._new:
-            if not self._destination.is_intact(part):
+            if not self._destination.check_and_mend(part):
                 raise read_back_error()
             self._advance(part.size)
         header = self._source.header
@@ -154,8 +166,10 @@ class _Writer:
         self._reusable.clear()
         raw_index = self._sign_index(header)
         self._parts.clear()
+        self._files = FileTable()
         path = self._destination.commit(raw_index)
-        filesystem.remove(self._journal, missing_ok=True)
+        with contextlib.suppress(OSError):
+            filesystem.remove(self._journal)
         self._progress(self._total, self._total)
         return WrittenBackup(path, header, new_bytes)
 
@@ -166,7 +180,7 @@ class _Writer:
         for raw in self._destination.read_indexes():
             with contextlib.suppress(BackupError):  # The parts of an unusable backup are written again.
                 self._add_reusable_parts(layout.decode_index(raw))
-        with contextlib.suppress(FileNotFoundError, ValueError, WireError):  # the last line may be truncated
+        with contextlib.suppress(OSError, ValueError, WireError):  # the last line may be truncated
             for line in filesystem.read(self._journal).decode("ascii").splitlines():
                 kits, part = decode(tuple[tuple[Hash, ...], BackupPart], bytes.fromhex(line))
                 if self._has_all_kits(kits):
@@ -174,17 +188,20 @@ class _Writer:
 
     def _add_reusable_parts(self, index: layout.BackupIndex) -> None:
         if self._source.trusts(index.header.machine_public) and self._has_all_kits(index.header.kits):
-            self._reusable.update((part.name, part) for part in index.parts)
+            for part in index.parts:  # A later backup may have replaced a damaged part.
+                self._reusable.setdefault(part.name, part)
 
     def _has_all_kits(self, kits: tuple[bytes, ...]) -> bool:
         return set(kits) >= set(self._source.header.kits)
 
     def _check_space(self) -> None:
         """Estimate the work, and fail before writing anything if it will not fit."""
-        new = stored = sum(map(len, self._source.values()))
+        new = stored = sum(map(len, self._source.values())) + sum(map(len, self._source.waiting()))
+        second_copies = new
         for raw in self._source.manifests():
             manifest = Manifest.decode(raw)
             new += len(raw)
+            second_copies += len(raw)
             for position, name in enumerate(manifest.hashes):
                 size = manifest.chunk_size_at(position) + backup_parts.PART_OVERHEAD
                 known = self._reusable.get(backup_parts.part_name(self._names_key, PartKind.CHUNK, name))
@@ -193,35 +210,50 @@ class _Writer:
         entries = self._source.entries_bytes()
         existing = sum(part.size for part in self._reusable.values() if part.kind is PartKind.ENTRIES)
         margin = min(MIN_MARGIN_BYTES + stored + entries, MAX_MARGIN_BYTES)
-        needed = new + max(0, entries - existing) + margin
+        needed = new + second_copies + 2 * max(0, entries - existing) + margin
         self._destination.require_space(needed)
         self._total = stored + entries + new + max(0, entries - existing)
         self._progress(0, self._total)
 
     # --- Parts ---
 
-    def _put_blob(self, manifest: Manifest) -> None:
-        is_complete = True
-        for name in manifest.hashes:
-            part_name = backup_parts.part_name(self._names_key, PartKind.CHUNK, name)
-            if part_name in self._parts or self._reuse(part_name):
-                continue
-            chunk = self._source.chunk(name)
-            if chunk is None:
-                is_complete = False
-            else:
-                self._write_part(PartKind.CHUNK, part_name, chunk)
+    def _put_blob(self, raw_manifest: bytes, manifests_part: BackupPart) -> None:
+        chunks = [self._put_chunk(digest) for digest in Manifest.decode(raw_manifest).hashes]
+        is_complete = None not in chunks
+        name = backup_parts.file_name(self._names_key, manifest_hash(raw_manifest))
+        self._files.add(name, [manifests_part, *filter(None, chunks)], is_complete=is_complete)
         self._incomplete_blobs += not is_complete
 
-    def _put(self, kind: PartKind, hash_of_content: bytes, content: bytes) -> None:
+    def _put_chunk(self, digest: bytes) -> BackupPart | None:
+        name = backup_parts.part_name(self._names_key, PartKind.CHUNK, digest)
+        if name not in self._parts and not self._reuse(name):
+            chunk = self._source.chunk(digest)
+            if chunk is None:
+                return None
+            self._write_part(PartKind.CHUNK, name, chunk)
+        return self._parts[name]
+
+    def _put(self, kind: PartKind, hash_of_content: bytes, content: bytes) -> BackupPart:
         name = backup_parts.part_name(self._names_key, kind, hash_of_content)
         if name not in self._parts and not self._reuse(name):
             self._write_part(kind, name, content)
+        return self._parts[name]
+
+    def _carry_last_copies(self) -> None:
+        for digest in self._source.lost_manifests():
+            self._files.lacking.add(backup_parts.file_name(self._names_key, digest))
+        if not self._files.lacking:
+            return
+        for raw in self._destination.read_indexes():
+            self._files.carry_from(layout.decode_index(raw), self._parts)
+        for part in self._files.carried:
+            if part.kind is not PartKind.CHUNK:
+                self._destination.check_and_mend(part)
 
     def _reuse(self, name: bytes) -> bool:
         """Reuse an existing part if it is intact. Return whether it was reused."""
         part = self._reusable.get(name)
-        if part is None or not self._destination.is_intact(part):
+        if part is None or not self._destination.check_and_mend(part):
             return False
         self._parts[name] = part
         self._advance(part.size)
@@ -232,7 +264,7 @@ class _Writer:
         ciphertext = backup_parts.encrypt_part(header.kits, header.cluster_id, kind, name, content)
         part = BackupPart(kind, name, backup_parts.part_hash(ciphertext), len(ciphertext))
         self._destination.write_part(ciphertext)
-        with self._journal.open("ab") as journal:
+        with contextlib.suppress(OSError), self._journal.open("ab") as journal:
             journal.write(encode((header.kits, part)).hex().encode("ascii") + b"\n")
         self._parts[name] = part
         self._new.append(part)
@@ -243,20 +275,23 @@ class _Writer:
         self._progress(min(self._done, self._total), self._total)
 
     def _sign_index(self, header: BackupHeader) -> bytes:
+        parts = tuple(self._parts.values())
         try:
-            return layout.encode_index(header, tuple(self._parts.values()), self._source.key)
+            return layout.encode_index(
+                header, parts, self._source.key, self._files.carried, self._files.rows(parts)
+            )
         except WireError as error:
             raise BackupError(translatable("The school has too much data for one backup")) from error
 
 
-def _batches(manifests: Iterator[bytes]) -> Iterator[list[bytes]]:
-    """Group manifests into batches of about 1 MiB, which are stable because the list is append-only."""
+def split_into_batches(items: Iterable[bytes]) -> Iterator[list[bytes]]:
+    """Group items into batches of about 1 MiB. Appending items changes only the last batch."""
     batch: list[bytes] = []
     size = 0
-    for raw in manifests:
+    for raw in items:
         batch.append(raw)
         size += len(raw)
-        if size >= TARGET_PART_BYTES or len(batch) == MAX_MANIFESTS_PER_PART:
+        if size >= TARGET_PART_BYTES or len(batch) == MAX_ITEMS_PER_PART:
             yield batch
             batch = []
             size = 0

@@ -340,7 +340,8 @@ def _backing_up(data_dir: Path) -> Iterator[LedgerSource]:
     """Yield a snapshot of the school, with the autosaves that other machines hold."""
     require_current(data_dir)
     missing_values = _repair_values(data_dir)
-    with contextlib.closing(LedgerSource(data_dir, time.time_ns() // 1_000_000)) as source:
+    source = LedgerSource(data_dir, time.time_ns() // 1_000_000, is_stopped=not is_listening(data_dir))
+    with contextlib.closing(source):
         source.missing += missing_values
         yield source
 
@@ -606,6 +607,10 @@ def describe_contents(counts: BackupCounts, index: int) -> str:
         files=format_integer(counts.files),
         bytes=format_integer(counts.bytes),
     )
+    if counts.waiting:
+        text = ngettext(
+            "{text}; {n} change waiting to sync", "{text}; {n} changes waiting to sync", counts.waiting
+        ).format(text=text, n=format_integer(counts.waiting))
     return (
         ngettext(
             "{text}; {missing} file was missing on this computer",

@@ -27,6 +27,7 @@ _PART_TAG = domain_tag("backup-part")
 _FILE_TAG = domain_tag("backup-file")
 _NAME_TAG = domain_tag("backup-name")
 _NAMES_TAG = domain_tag("backup-names")
+_LISTED_FILE_TAG = domain_tag("backup-listed-file")
 _CONTENT_TAG = domain_tag("backup-content")
 
 
@@ -43,6 +44,11 @@ def content_hash(content: bytes) -> bytes:
 def part_name(key: bytes, kind: int, hash_of_content: bytes) -> bytes:
     """Return a part's deduplication name: a hash of its content, keyed by `derive_names_key`."""
     return keyed_hash(key, _NAME_TAG, bytes([kind]), hash_of_content)
+
+
+def file_name(key: bytes, hash_of_manifest: bytes) -> bytes:
+    """Return the name under which an index lists a file, keyed by `derive_names_key`."""
+    return keyed_hash(key, _LISTED_FILE_TAG, hash_of_manifest)
 
 
 def part_hash(ciphertext: bytes) -> bytes:

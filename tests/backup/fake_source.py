@@ -24,6 +24,7 @@ class FakeSource:
         self.rows = [BackedUpEntry(1, 3, 0, GENESIS)]
         self.raw_manifests: list[bytes] = []
         self.chunks: dict[bytes, bytes] = {}
+        self.lost: list[bytes] = []
         self.missing = 0
         self.is_damaged = False
         self._day = 0
@@ -74,6 +75,12 @@ class FakeSource:
 
     def values(self) -> Iterator[bytes]:
         yield from ()
+
+    def waiting(self) -> Iterator[bytes]:
+        yield from ()
+
+    def lost_manifests(self) -> list[bytes]:
+        return self.lost
 
     def manifests(self) -> Iterator[bytes]:
         yield from self.raw_manifests

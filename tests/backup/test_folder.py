@@ -30,6 +30,7 @@ from lms_desktop.backup.writer import WrittenBackup, write_backup
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import chunk_hash
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
+from tests.support.backups import last_part
 
 
 def check_progress(done: int, total: int) -> None:
@@ -118,6 +119,7 @@ def test_pruning_removes_old_backups_and_unreferenced_parts(tmp_path: Path) -> N
 def test_temporarily_unreadable_backup_keeps_its_parts(tmp_path: Path) -> None:
     school = source_with_files()
     first = back_up(tmp_path, school).path
+    folders.index_copy_path(first).unlink()
     aside = first.rename(tmp_path / "aside")
     first.mkdir()  # makes reading it raise OSError
     school.next_day()
@@ -226,7 +228,7 @@ def test_interruption_leaves_previous_backup_intact(tmp_path: Path) -> None:
 def test_corrupt_part_is_rewritten(tmp_path: Path) -> None:
     school = source_with_files()
     first = back_up(tmp_path, school)
-    victim = next(iter(parts_in(tmp_path)))
+    victim = last_part(tmp_path / "share", PartKind.CHUNK)
     data = victim.read_bytes()
     victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
     with pytest.raises(CorruptBackupError, match="damaged"):
@@ -238,6 +240,7 @@ def test_corrupt_part_is_rewritten(tmp_path: Path) -> None:
 
 def test_verification_detects_missing_truncated_or_altered_part(tmp_path: Path) -> None:
     written = back_up(tmp_path, source_with_files())
+    shutil.rmtree(written.path.parent / folders.COPIES_DIR)
     for victim in sorted(parts_in(tmp_path))[:4]:
         data = victim.read_bytes()
         for damaged in (data[:-1], data + b"\0", data[:40] + bytes([data[40] ^ 1]) + data[41:], b""):

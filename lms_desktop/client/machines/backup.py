@@ -49,8 +49,8 @@ def format_missing_files(contents: BackupContents) -> str:
     if not contents.missing:
         return ""
     problem = ngettext(
-        "{n} file was not on this computer, and is not in the backup.",
-        "{n} files were not on this computer, and are not in the backup.",
+        "{n} file was not on this computer, so it could not be backed up. Any earlier copy is kept.",
+        "{n} files were not on this computer, so they could not be backed up. Any earlier copies are kept.",
         contents.missing,
     ).format(n=contents.missing)
     return (

@@ -213,7 +213,7 @@ class _RestoreJob:
             state.epoch + 1,
             summarize_contents(header),
             missing_files,
-            was_state_damaged=state.digest != header.digest,
+            was_state_damaged=header.digest not in (None, state.digest),
         )
 
     def _is_other_version(self) -> bool:
@@ -336,7 +336,7 @@ def _verify_state(state: RestoredState, header: BackupHeader, *, is_other_versio
     message = ""
     if (state.cluster_id, state.index, state.head) != (header.cluster_id, header.index, header.head):
         message = _("The backup's contents do not match its index.")
-    elif state.digest != header.digest and is_other_version:  # The rules may differ.
+    elif header.digest not in (None, state.digest) and is_other_version:  # The rules may differ.
         raise _other_version_error(header)
     elif state.machine_key != header.machine_public:
         message = _("The backup was not made by one of the school's computers.")

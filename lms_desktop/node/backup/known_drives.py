@@ -6,6 +6,7 @@ writes a random ID to the drive and records it in `backup-drives.json`. Later ba
 its recorded IDs. There can be several, for a school that uses its drives in turn.
 """
 
+import contextlib
 import secrets
 from pathlib import Path
 from typing import Final
@@ -54,7 +55,8 @@ def require_known_drive(data_dir: Path, folder: Path, cluster_id: bytes, *, acce
             drive = _KnownDrive(str(folder), _write_id(school_dir))
         if known[-1:] != [drive]:
             known = [*others, drive]
-            filesystem.write_atomically(data_dir / FILE, msgspec.json.encode(known[-MAX_KNOWN_DRIVES:]))
+            with contextlib.suppress(OSError):  # A full or failing system disk makes a backup more urgent.
+                filesystem.write_atomically(data_dir / FILE, msgspec.json.encode(known[-MAX_KNOWN_DRIVES:]))
     except OSError as error:
         raise to_backup_error(school_dir, error) from error
 

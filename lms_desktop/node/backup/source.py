@@ -9,7 +9,7 @@ import contextlib
 import json
 import sqlite3
 from collections.abc import Iterator
-from itertools import chain
+from itertools import chain, count
 from pathlib import Path
 from typing import Final
 
@@ -21,29 +21,39 @@ from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
 from lms_desktop.errors import translatable
 from lms_desktop.node.backup.values import ValueSnapshot
+from lms_desktop.node.backup.waiting import WaitingSnapshot
 from lms_desktop.node.blobs.reader import BlobReader
+from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine import identity
+from lms_desktop.node.storage import database
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SEGMENT_SIZE, SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
+from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Entry
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.school.year_archives import is_freed
 from lms_desktop.school.year_files import iter_needed_files
 from lms_desktop.system import filesystem
-from lms_desktop.trust.envelope import COMMAND_ENTRY_TYPE, ZERO_HASH, ErasedPayload
+from lms_desktop.trust.envelope import (
+    COMMAND_ENTRY_TYPE,
+    ZERO_HASH,
+    Envelope,
+    ErasedPayload,
+    decode_payload,
+    is_erased,
+)
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.hashes import hash_erased_payload
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from lms_desktop.wire import encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 TARGET_PART_BYTES: Final = 1 << 20
 MAX_ENTRIES_PER_PART: Final = 4096
 READ_ROWS: Final = 256
-BUSY_TIMEOUT_S: Final = 10.0
 _COUNT_QUERIES: Final = (
     "SELECT count(*) FROM school_people",
     "SELECT count(*) FROM school_courses",
@@ -55,11 +65,17 @@ _COUNT_QUERIES: Final = (
 class LedgerSource:
     """A `BackupSource` for a data folder at its current applied index. Call `close` when done.
 
+    Args:
+        is_stopped: The node is not running. If it crashed, its tables may lack entries that it acknowledged,
+            so the backup continues to the end of the committed log.
+
     Raises:
         BackupError: The machine belongs to no school, or its key cannot be read.
     """
 
-    def __init__(self, data: Path, now_ms: int, *, segment_size: int = SEGMENT_SIZE) -> None:
+    def __init__(
+        self, data: Path, now_ms: int, *, is_stopped: bool = False, segment_size: int = SEGMENT_SIZE
+    ) -> None:
         self._blobs = BlobReader(data / "blobs")
         path = data / LEDGER_FILE
         if not path.is_file():
@@ -68,25 +84,22 @@ class LedgerSource:
             self.key = SigningKey(
                 bytes.fromhex(json.loads(filesystem.read(data / identity.KEY_FILE))["ed25519"])
             )
-            self._db = sqlite3.connect(
-                f"{path.resolve().as_uri()}?mode=ro", uri=True, timeout=BUSY_TIMEOUT_S, isolation_level=None
-            )
+            self._db = database.connect_reader(path)
         except (OSError, ValueError, KeyError, sqlite3.Error) as error:
-            raise BackupError(
-                translatable("Cannot read this computer's data ({reason})", reason=error),
-                location=str(data),
-                hint=translatable("Run this as an administrator of this computer."),
-            ) from error
+            raise _unreadable_error(data, error) from error
         self._segments = SegmentDirectory(data / SEGMENTS_DIR)
         self._log = TieredLogReader(self._db, SegmentStore(self._db, self._segments, segment_size))
         self._values = ValueSnapshot()
         try:
-            self._read_state(data, now_ms)
+            self._read_state(data, now_ms, is_stopped=is_stopped)
+        except sqlite3.DatabaseError as error:
+            self.close()
+            raise _unreadable_error(data, error) from error
         except BaseException:
             self.close()
             raise
 
-    def _read_state(self, data: Path, now_ms: int) -> None:
+    def _read_state(self, data: Path, now_ms: int, *, is_stopped: bool) -> None:
         db = self._db
         db.execute("BEGIN")  # one snapshot for all these reads
         row = db.execute("SELECT applied, head, digest, timestamp, genesis FROM ledger_state").fetchone()
@@ -115,12 +128,22 @@ class LedgerSource:
         people, courses, assignments, submissions = (
             db.execute(query).fetchone()[0] for query in _COUNT_QUERIES
         )
+        unrecorded: set[bytes] = set()
+        for entry in self._unapplied_entries(index, machine[0]) if is_stopped else ():
+            unrecorded.update(_blobs_of(entry))
+            index = entry.index
+            head = entry.head
+            timestamp = entry.timestamp
+            digest = None
         db.execute("COMMIT")
         self._values.read(data, genesis.cluster_id, db)
-        files += sorted(self._values.blobs.difference(files))
-        files = self._without_freed(files)
-        self._stored = [name for name in files if self._manifest(name) is not None]
-        self.missing = len(files) - len(self._stored) + self._values.unreadable
+        self._waiting = WaitingSnapshot(data, index, head)
+        unrecorded |= self._values.blobs | self._waiting.blobs
+        files += sorted(unrecorded.difference(files))
+        files = self._without_freed(files, unrecorded)
+        self._files = files
+        self._lost: set[bytes] = set()
+        self.missing = self._values.unreadable + self._waiting.unreadable
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())
         self.header = BackupHeader(
             cluster_id=genesis.cluster_id,
@@ -135,12 +158,31 @@ class LedgerSource:
             head=head,
             digest=digest,
             timestamp=timestamp,
-            counts=BackupCounts(people, courses, assignments, submissions, len(files), size, 0),
+            counts=BackupCounts(
+                people, courses, assignments, submissions, len(files), size, 0, len(self._waiting)
+            ),
             program=__version__,
             is_damaged=False,
         )
 
-    def _without_freed(self, files: list[bytes]) -> list[bytes]:
+    def _unapplied_entries(self, applied: int, machine: int) -> Iterator[Entry]:
+        """Yield the committed entries after `applied`, up to the first that only a node can interpret.
+
+        The stored commit index lags too, but whatever the only voter has stored is committed.
+        """
+        (voters,) = self._db.execute("SELECT voters FROM ledger_voters ORDER BY idx DESC LIMIT 1").fetchone()
+        is_only_voter = decode(tuple[int, ...], voters) == (machine,)
+        with contextlib.suppress(SegmentCorruptError, sqlite3.DatabaseError):  # Save the rest of the log.
+            commit = database.read_hard_state(self._db).commit
+            for index in count(applied + 1) if is_only_voter else range(applied + 1, commit + 1):
+                entry = self._log.entry(index)
+                if entry is None or entry.type in CONFIG_ENTRY_TYPES:
+                    return
+                if entry.type == COMMAND_ENTRY_TYPE and is_erased(entry.payload):
+                    return
+                yield entry
+
+    def _without_freed(self, files: list[bytes], unrecorded: set[bytes]) -> list[bytes]:
         """Omit the files in year archives, except those that the node keeps.
 
         The node may be deleting or attaching the others, so their presence on the disk means nothing.
@@ -148,7 +190,7 @@ class LedgerSource:
         omitted = {name for name in files if is_freed(self._db, name)}
         present = {name for name in omitted if self._manifest(name) is not None}
         if present:
-            for needed in chain([self._values.blobs], iter_needed_files(self._db)):
+            for needed in chain([unrecorded], iter_needed_files(self._db)):
                 omitted -= present.intersection(needed)
         return [name for name in files if name not in omitted]
 
@@ -248,30 +290,32 @@ class LedgerSource:
         """Yield the contents of the parts that hold autosaves."""
         return self._values.parts()
 
+    def waiting(self) -> Iterator[bytes]:
+        """Yield the contents of the parts that hold changes that have not synced."""
+        return self._waiting.parts()
+
     def manifests(self) -> Iterator[bytes]:
-        """Yield each referenced manifest that is stored locally."""
-        for name in self._stored:
-            if (raw := self._manifest(name)) is None:  # erased since the backup began
-                raise self._damaged_manifest_error(name)
-            yield raw
+        """Yield each referenced manifest that is intact, and count the others as `missing`."""
+        for name in self._files:
+            if name in self._lost:
+                continue
+            raw = self._manifest(name)
+            if raw is None:
+                self._lost.add(name)
+                self.missing += 1
+            else:
+                yield raw
+
+    def lost_manifests(self) -> set[bytes]:
+        """Return the hashes of the referenced manifests that are missing or damaged."""
+        return self._lost
 
     def _manifest(self, name: bytes) -> bytes | None:
         try:
             raw = self._blobs.raw_manifest(name)
-        except OSError as error:
-            raise self._damaged_manifest_error(name) from error
-        if raw is None or manifest_hash(raw) == name:
-            return raw
-        if chunk_hash(raw) == name:  # a modified app named a chunk
+        except OSError:
             return None
-        raise self._damaged_manifest_error(name)
-
-    def _damaged_manifest_error(self, name: bytes) -> BackupError:
-        return BackupError(
-            translatable("A file manifest is damaged on this computer ({hash})", hash=name.hex()[:16]),
-            location=str(self._blobs.folder),
-            hint=translatable("It will be repaired automatically from another computer. Try again later."),
-        )
+        return raw if raw is not None and manifest_hash(raw) == name else None
 
     def chunk(self, name: bytes) -> bytes | None:
         """Return a chunk by hash, or None if it is missing or corrupt. The node repairs those itself."""
@@ -280,6 +324,21 @@ class LedgerSource:
         except OSError:
             return None
         return data if data is not None and chunk_hash(data) == name else None
+
+
+def _blobs_of(entry: Entry) -> list[bytes]:
+    if entry.type == COMMAND_ENTRY_TYPE:
+        with contextlib.suppress(InvalidDataError):
+            return referenced_blobs(Envelope.parse(decode_payload(entry.payload)[0]))
+    return []
+
+
+def _unreadable_error(data: Path, error: Exception) -> BackupError:
+    hint = translatable("Run this as an administrator of this computer.")
+    if isinstance(error, sqlite3.DatabaseError) and database.is_corruption(error):
+        hint = translatable("Restart this computer and open LMS Desktop, so that it can repair its records.")
+    message = translatable("Cannot read this computer's data ({reason})", reason=error)
+    return BackupError(message, location=str(data), hint=hint)
 
 
 def _no_school_error(data: Path) -> BackupError:

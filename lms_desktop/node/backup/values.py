@@ -1,5 +1,6 @@
 """The autosaves that go into a backup."""
 
+import shutil
 import sqlite3
 import tempfile
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.wire import WireError, encode
 
 MAX_MEMORY_BYTES: Final = 128 << 20
+MIN_TEMPORARY_SPACE_BYTES: Final = 2 << 30
 
 
 class ValueSnapshot:
@@ -29,7 +31,7 @@ class ValueSnapshot:
     def __init__(self) -> None:
         self.blobs: set[bytes] = set()
         self.unreadable = 0
-        self._file = tempfile.SpooledTemporaryFile(MAX_MEMORY_BYTES)  # noqa: SIM115
+        self._file = tempfile.SpooledTemporaryFile(_memory_limit())  # noqa: SIM115
         self._sizes: list[int] = []
 
     def read(self, data: Path, cluster_id: bytes, ledger: sqlite3.Connection) -> None:
@@ -61,6 +63,15 @@ class ValueSnapshot:
     def close(self) -> None:
         """Delete the copy."""
         self._file.close()
+
+
+def _memory_limit() -> int:
+    """Return the size at which the copy moves to disk, or 0 to keep it in memory because the disk is full."""
+    try:
+        free = shutil.disk_usage(tempfile.gettempdir()).free
+    except OSError:
+        return 0
+    return MAX_MEMORY_BYTES if free >= MIN_TEMPORARY_SPACE_BYTES else 0
 
 
 def _parse_verified(raw: bytes, cluster_id: bytes, ledger: sqlite3.Connection) -> LatestValue | None:

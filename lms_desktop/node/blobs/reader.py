@@ -5,6 +5,7 @@ from pathlib import Path
 
 from lms_desktop.node.blobs.chunk_files import chunk_path
 from lms_desktop.node.blobs.small_objects import DATABASE_FILE, read_object
+from lms_desktop.node.storage.database import connect_reader
 from lms_desktop.system import filesystem
 
 
@@ -40,7 +41,7 @@ class BlobReader:
                 path = self.folder / DATABASE_FILE
                 if not path.exists():
                     return None
-                self._db = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)
+                self._db = connect_reader(path)
             is_created = self._db.execute("SELECT 1 FROM sqlite_master LIMIT 1").fetchall()
             return read_object(self._db, digest) if is_created else None
         except sqlite3.Error as error:

@@ -16,7 +16,7 @@ from msgspec.structs import astuple, replace
 
 from lms_desktop.node.errors import DiskFailedError, corruption_error
 from lms_desktop.node.machine.runtime import cancel_and_wait
-from lms_desktop.node.storage.database import checkpoint_wal, is_corruption, truncate_wal
+from lms_desktop.node.storage.database import checkpoint_wal, connect_reader, is_corruption, truncate_wal
 from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 from lms_desktop.protocol.latest_values import (
@@ -143,7 +143,7 @@ def read_snapshot(folder: Path, cluster_id: bytes) -> Iterator[TimedValue]:
     """Yield a data folder's values in one read-only transaction. Blocking. Raises `sqlite3.Error`."""
     path = _store_path(folder, cluster_id)
     if path.exists():
-        with closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)) as db:
+        with closing(connect_reader(path)) as db:
             yield from _select(db)
 
 

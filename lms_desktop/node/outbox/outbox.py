@@ -437,9 +437,7 @@ class Outbox:
         try:
             db.execute("BEGIN IMMEDIATE")
             if rows:
-                db.executemany(
-                    "INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?)", rows
-                )
+                db.executemany(outbox_db.INSERT_ITEM, rows)
             if deleted:
                 db.executemany(
                     "DELETE FROM outbox_items WHERE author = ? AND client_session = ? AND seq = ?", deleted

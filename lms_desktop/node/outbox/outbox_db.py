@@ -21,6 +21,8 @@ SELECT_ITEMS = (
     "FROM outbox_items ORDER BY queued_ms, author, client_session, seq"
 )
 """Selects the rows that `Item.from_row` expects."""
+INSERT_ITEM = "INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?)"
+"""Stores a result of `Item.to_row`."""
 
 FILE_NAME = "outbox.db"
 _VERSION_1: Final = """

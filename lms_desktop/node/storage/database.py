@@ -24,6 +24,7 @@ from lms_desktop.wire import decode, encode
 LEDGER_FILE = "ledger.db"
 CHECKPOINT_PAGES = 4000
 STARTUP_CHECK_TIMEOUT_S: Final = 1.0
+READER_TIMEOUT_S: Final = 10.0
 MAX_ROWS_PER_INSERT: Final = 64
 _WAL_HEADER: Final = struct.Struct(">8sI4x8s8s")  # magic and version, page size, salts, checksum
 _WAL_BIG_ENDIAN: Final = 0x377F0683
@@ -31,6 +32,11 @@ _FRAME_HEADER: Final = struct.Struct(">II8s8s")  # page, database size if a comm
 _PAGE_BYTES: Final = 4096
 # TOOBIG results from a corrupt length field.
 _CORRUPTION_CODES: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
+_NO_SHARED_MEMORY_CODES: Final = (
+    sqlite3.SQLITE_IOERR_SHMSIZE,
+    sqlite3.SQLITE_IOERR_SHMOPEN,
+    sqlite3.SQLITE_CANTOPEN,
+)
 _CORRUPT_MARKER_SUFFIX: Final = "-corrupt"
 _VERSION_1: Final = """
 CREATE TABLE raft_meta (
@@ -115,6 +121,25 @@ def connect(path: Path) -> sqlite3.Connection:
     except BaseException:
         db.close()
         raise
+    return db
+
+
+def connect_reader(path: Path) -> sqlite3.Connection:
+    """Open any of a node's databases read-only, whether or not the node runs. Raises `sqlite3.Error`.
+
+    Even a reader needs a shared-memory file, for which a full disk has no room. A running node has created
+    it, and a database that was closed cleanly can be read without it (https://www.sqlite.org/wal.html#readonly).
+    """
+    uri = path.resolve().as_uri()
+    db = sqlite3.connect(f"{uri}?mode=ro", uri=True, timeout=READER_TIMEOUT_S, isolation_level=None)
+    try:
+        db.execute("PRAGMA user_version").fetchall()
+    except sqlite3.Error as error:
+        db.close()
+        wal = path.with_name(path.name + "-wal")
+        if error.sqlite_errorcode not in _NO_SHARED_MEMORY_CODES or (wal.exists() and wal.stat().st_size):
+            raise
+        return sqlite3.connect(f"{uri}?mode=ro&immutable=1", uri=True, isolation_level=None)
     return db
 
 

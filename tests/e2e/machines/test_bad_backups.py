@@ -168,7 +168,7 @@ def drop_first_entry(share: Path, key: RecoveryKey) -> None:
         (truncate_list, InvalidFileError, "damaged"),
         (bump_format_version, InvalidFileError, "newer"),
         (change_rules, InvalidFileError, "version 7.1.0"),
-        (flip_bit, InvalidFileError, "damaged"),
+        (flip_bit, InvalidFileError, "Part of the backup"),
         (delete_part, InvalidFileError, "missing"),
         (sign_with_unknown_key, InvalidFileError, "not made by one of the school's computers"),
         (alter_last_entry, InvalidFileError, "do not match its index"),
@@ -184,7 +184,7 @@ def test_invalid_backup_is_rejected(
     message: str,
 ) -> None:
     share = tmp_path / "share"
-    shutil.copytree(valid_backup.share, share)
+    shutil.copytree(valid_backup.share, share, ignore=shutil.ignore_patterns(folders.COPIES_DIR))
     corrupt(share, RecoveryKey.parse(valid_backup.key))
     with pytest.raises(error, match=message):
         valid_backup.restore_from(share)

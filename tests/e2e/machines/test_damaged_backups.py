@@ -162,6 +162,7 @@ def test_damaged_part_costs_only_one_file_which_is_named(
     stick: Path, submitted: list[bytes], new: DemoNode, capsys: pytest.CaptureFixture[str], kind: PartKind
 ) -> None:
     part = last_part(stick, kind)
+    (part.parents[2] / "copies" / part.name).unlink(missing_ok=True)
     part.write_bytes(flip_bit(part.read_bytes()))
     assert run_admin(new, "restore", stick, "--kit-only") == 0
     assert re.findall(r"Testing / Work \d+ / (.*)", capsys.readouterr().out) == ["Yusuf Demir"]
