@@ -16,6 +16,7 @@ nav:
   - Tutorial: tutorial.md
   - Guides:
       - guides/student.md
+      - guides/unsent-work.md
       - guides/accessibility.md
       - guides/languages.md
       - guides/instructor.md

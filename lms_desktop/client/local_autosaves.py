@@ -190,6 +190,10 @@ class LocalAutosaveStore:
         """Report, once per key reset, that this computer has autosaves from before it."""
         await self._call(self._files.find_earlier_keys)
 
+    async def list_locked(self) -> dict[str, int]:
+        """Return the time (Unix ms) of the newest work under each of the user's other keys, by key ID."""
+        return await self._call(self._files.list_locked)
+
     async def adopt(self, earlier: Sequence[bytes], *, skip: tuple[str, ...]) -> int:
         """Take over the autosaves of the user's `earlier` secrets, and return how many there were.
 
@@ -302,17 +306,23 @@ class _AutosaveFiles:
         filesystem.remove(source)
         return True
 
+    def list_locked(self) -> dict[str, int]:
+        saved_at: dict[str, int] = {}
+        for path in self._folder.glob("*.draft"):
+            key_id = path.name.partition("-")[0]
+            if key_id != self._key.id and not path.with_suffix(_SPARE_SUFFIX).exists():
+                saved_at.setdefault(key_id, 0)
+                with contextlib.suppress(OSError):
+                    saved_at[key_id] = max(saved_at[key_id], path.stat().st_mtime_ns // 1_000_000)
+        return saved_at
+
     def find_earlier_keys(self) -> None:
-        unique = (
-            path for path in self._folder.glob("*.draft") if not path.with_suffix(_SPARE_SUFFIX).exists()
-        )
-        key_ids = {path.name.partition("-")[0] for path in unique} - {self._key.id}
-        for marker in (self._folder / f"{key_id}.reported" for key_id in key_ids):
+        for marker in (self._folder / f"{key_id}.reported" for key_id in self.list_locked()):
             if not marker.exists():
                 text = _("Text autosaved here before your passphrase was reset cannot be opened.")
                 hint = _(
                     "Submitted and synced work is not affected. If you know your old passphrase, choose "
-                    "Recover unsent work in Settings."
+                    "Unsent work in Settings."
                 )
                 self.problems.append(CannotDecryptError(text, hint=hint))
                 with contextlib.suppress(OSError):  # at worst, it is reported again

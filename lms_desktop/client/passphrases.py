@@ -8,7 +8,6 @@ their local autosaves again.
 import asyncio
 import contextlib
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
 from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
@@ -138,52 +137,38 @@ async def _rotate_with_new_keys(session: Session, passphrase: str) -> None:
         renewed.sign_out()
 
 
-async def recover_autosaves(session: Session, *, old_passphrase: str, folder: Path | None = None) -> int:
-    """Reopen this computer's autosaves and edited files from before a reset, and return their number.
+async def open_earlier_keys(session: Session, old_passphrase: str) -> PersonKeys:
+    """Return the keys that the user had before a reset, or in a history that a restore has undone.
 
-    Submissions whose course key a restore has lost are sent again, and counted too. If there is a `folder`,
-    the files of `abandoned` submissions are saved in it, and those submissions are counted as well.
+    Raises:
+        SignInError: This is none of the user's last passphrases before the reset or restore.
+    """
+    former = await session.query(list_former_keys, session.person.number)
+    archived = abandoned.list_archived_keys(await abandoned.list_abandoned(session))
+    for row in (*former, *archived):
+        with contextlib.suppress(SignInError):
+            return await unwrap_keys(session.cluster_id, row, old_passphrase)
+    raise SignInError(_("Incorrect passphrase."), hint=_("Enter the passphrase that you had at the time."))
+
+
+async def recover_earlier_work(session: Session, keys: PersonKeys) -> int:
+    """Reopen this computer's autosaves and edited files that earlier `keys` open, and return their number.
+
+    Submissions whose course key a restore has lost are sent again, and counted too.
 
     Unfinished submissions are left out, because they would be sent without review. So are workspaces, whose
     folders change with a reset and which staff restore.
 
     Raises:
-        SignInError: This is none of the user's last passphrases before the reset or restore.
         FileWriteError: A file could not be restored.
-        ClientError: A submission could not be sent again or saved.
+        ClientError: A submission could not be sent again.
     """
-    former = await session.query(list_former_keys, session.person.number)
-    archived = abandoned.list_archived_keys(await abandoned.list_abandoned(session))
+    # The keys from a passphrase change that a restore has undone include the current ones.
     own_seeds = {key.seed for key in session.keys.decryption_keys}
-    for row in (*former, *archived):
-        with contextlib.suppress(SignInError):
-            keys = await unwrap_keys(session.cluster_id, row, old_passphrase)
-            # The keys from a passphrase change that a restore has undone include the current ones.
-            other_keys = [key for key in keys.decryption_keys if key.seed not in own_seeds]
-            count = await session.local_autosaves.adopt(
-                [key.seed for key in other_keys], skip=(UPLOAD_KEY_PREFIX, AUTOSAVE_PREFIX)
-            )
-            if other_keys:
-                count += await asyncio.to_thread(working_copies.recover, session, other_keys)
-            return count + await _recover_submissions(session, keys, folder)
-    raise SignInError(
-        _("Incorrect passphrase."),
-        hint=_("Enter the passphrase that you had when you submitted.")
-        if archived
-        else _("Enter the passphrase that you had before the reset."),
+    other_keys = [key for key in keys.decryption_keys if key.seed not in own_seeds]
+    count = await session.local_autosaves.adopt(
+        [key.seed for key in other_keys], skip=(UPLOAD_KEY_PREFIX, AUTOSAVE_PREFIX)
     )
-
-
-async def _recover_submissions(session: Session, keys: PersonKeys, folder: Path | None) -> int:
-    """Resend stranded submissions and save abandoned ones. A failure of one step does not skip the other."""
-    count = 0
-    resend_error = None
-    try:
-        count += await LostSubmissionMonitor(session).recover(keys)
-    except ClientError as error:
-        resend_error = error
-    if folder is not None:
-        count += await abandoned.save_abandoned(session, keys, folder)
-    if resend_error is not None:
-        raise resend_error
-    return count
+    if other_keys:
+        count += await asyncio.to_thread(working_copies.recover, session, other_keys)
+    return count + await LostSubmissionMonitor(session).recover(keys)

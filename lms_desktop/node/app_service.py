@@ -211,6 +211,7 @@ class AppService:
         server.register(local.GetReceipt, self._receipt)
         server.register(local.ListEarlierReceipts, self._earlier_receipts)
         server.register(local.PutManifest, self._put_manifest)
+        server.register(local.IsBlobLost, self._is_blob_lost)
         server.register(local.PutChunk, self._put_chunk)
         server.register(local.FetchManifest, self._fetch_manifest)
         server.register(
@@ -293,6 +294,12 @@ class AppService:
         if year_name is not None and not await self._is_still_stored(request.digest):
             raise FileInYearArchiveError(year_name)
         return await self._swarm.fetch_manifest(request.digest, self._online)
+
+    async def _is_blob_lost(self, request: local.IsBlobLost) -> bool:
+        if archive_year_name(self._db, request.digest) is not None:
+            return False
+        others = set(self._ledger.storage_nodes()) - {self._host.machine}
+        return others.issubset(self._online()) and await self._swarm.is_lost(request.digest, others)
 
     async def _is_still_stored(self, digest: bytes) -> bool:
         """Return whether a freed file can be opened, as when it was disputed before it could be deleted.

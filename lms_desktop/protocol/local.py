@@ -715,6 +715,29 @@ class GetAbandonedSubmission(Request[AbandonedSubmission | None]):
     offset: Count
 
 
+class ArchiveDamage(Extensible):
+    """Something unreadable in this machine's archive of an earlier epoch.
+
+    Attributes:
+        author: Who wrote it, or 0 if that is unknown.
+        timestamp: When it was written (Unix ms), or 0.
+    """
+
+    folder: str
+    author: Number
+    timestamp: int
+
+
+class ListArchiveDamage(Request[Annotated[tuple[ArchiveDamage, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """List what cannot be read in the archives of earlier epochs, once for each folder and author."""
+
+
+class IsBlobLost(Request[bool]):
+    """Ask whether this machine and every storage node lack part of a blob. False if one does not answer."""
+
+    digest: Hash
+
+
 class ReopenClientSession(CommandRequest[Count]):
     """Get the next free sequence number in this command's client session.
 

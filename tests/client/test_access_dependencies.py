@@ -29,6 +29,6 @@ def test_resetting_a_student_after_a_restore_names_the_risk_to_their_work() -> N
     students = [account(2, "Mia", Role.STUDENT)]
     restored = AccessDependencies(was_restored=True)
     (warning,) = restored.describe_reset(students)
-    assert "Recover unsent work" in warning
+    assert "Unsent work" in warning
     assert restored.describe_reset([account(1, "Omar", Role.INSTRUCTOR)]) == []
     assert AccessDependencies().describe_reset(students) == []

@@ -3,6 +3,7 @@
 from PySide6.QtWidgets import QTabWidget
 
 from lms_desktop.client.waits import WaitingChange
+from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.waiting_changes import WaitingChangesDialog
 from lms_desktop.views.shell.window import AppWindow
@@ -24,3 +25,4 @@ async def year_screens(camera: Camera, window: AppWindow) -> None:
     text = "Ines Dahl is removing the work of 2025–26 from all computers, not before 3 October 2026."
     dialog = WaitingChangesDialog(window, context, [WaitingChange(1, text, can_cancel=True)])
     await camera.capture_dialog("waiting-changes", window, dialog)
+    await camera.capture_dialog("unsent-work", window, UnsentWorkDialog(window, context))

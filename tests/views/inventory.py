@@ -41,6 +41,7 @@ from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
+from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
@@ -146,6 +147,7 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         lambda a: HandOverDialog(a.window, a.page.context, courses=[load_course(a).row.course]),
     ),
     "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
+    "unsent work": ("omar", lambda a: UnsentWorkDialog(a.window, a.page.context)),
     "waiting changes": (
         "ines",
         lambda a: WaitingChangesDialog(

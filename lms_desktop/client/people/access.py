@@ -108,7 +108,7 @@ class AccessDependencies:
                 _(
                     "The school was recently restored, so a reset can lose students' latest submissions. If "
                     "you can, first let them sign in at the computers that they used. Otherwise they must "
-                    "keep their old passphrases, and choose Recover unsent work in Settings there."
+                    "keep their old passphrases, and choose Unsent work in Settings there."
                 )
             )
         return warnings

@@ -94,7 +94,7 @@ class LostSubmissionMonitor:
         self._scanned_epoch = 1  # Last epoch scanned for earlier receipts; epoch 1 has none.
         self._unavailable: set[int] = set()  # Submissions whose receipts cannot be obtained.
         self._claimed: set[tuple[int, tuple[int, int]]] = set()  # (claim epoch, receipt position)
-        self._reporter = abandoned.AbandonedWorkReporter(session)
+        self._reported: set[int] = set()  # Assignments whose staff know of an unverifiable submission.
         self._lock = asyncio.Lock()
 
     async def run(self) -> tuple[str, ...]:
@@ -119,7 +119,7 @@ class LostSubmissionMonitor:
                 if was_recovered:
                     await self._reencrypt(self._session.keys, self._defer_or_raise)
                 await self._save_new_receipts(await self._load(), epoch_starts)
-                messages += await self._reporter.report(unverifiable)
+                await abandoned.notify_staff(self._session, unverifiable, self._reported)
             except SignedOutError:
                 pass
             except ClientError as error:

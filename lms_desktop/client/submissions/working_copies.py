@@ -418,6 +418,16 @@ def restore(session: Session) -> None:
         problems.raise_if_any()
 
 
+def list_locked(session: Session) -> dict[str, int]:
+    """Return the time (Unix ms) of the newest file that awaits `recover`, by the name of its working copy."""
+    with _lock, disk_errors(session.private_dir):
+        return {
+            file.parent.name: file.stat().st_mtime_ns // 1_000_000
+            for file in sorted(_vaults(session.private_dir).glob("*/*.enc"))
+            if not _recorded(session.private_dir / file.parent.name, "folder-key")
+        }
+
+
 def recover(session: Session, former_keys: Sequence[EncryptionKey]) -> int:
     """Decrypt the files that `restore` left because a reset revoked their keys, and return their number.
 
@@ -452,7 +462,7 @@ class _RestoreProblems:
                 )
                 hint = _(
                     "Submitted and synced work is not affected. If you know your old passphrase, choose "
-                    "Recover unsent work in Settings."
+                    "Unsent work in Settings."
                 )
             else:
                 text = _("A file that you edited on this computer is damaged and cannot be opened.")

@@ -195,6 +195,23 @@ class Swarm:
         """Download a manifest even if it is stored here. Return None if none of `sources` supplies it."""
         return await self.selector.fetch_from_any(sources, partial(self._download_manifest, digest))
 
+    async def is_lost(self, digest: bytes, machines: Collection[int]) -> bool:
+        """Return whether part of a blob is neither here nor on `machines`. False if one does not answer."""
+        if await asyncio.to_thread(self._store.complete_blobs, [digest]):
+            return False
+        bitmaps = [await asyncio.to_thread(self._bitmap, digest)]
+        try:
+            bitmaps += [await self.selector.request(each, GetChunkBitmap(digest)) for each in machines]
+            if not any(bitmaps):
+                return True
+            manifest = Manifest.decode(await self.fetch_manifest(digest, lambda: machines))
+        except (PeerError, BlobUnavailableError):
+            return False
+        available = 0
+        for bitmap in filter(None, bitmaps):
+            available |= int.from_bytes(bitmap, "little")
+        return available.bit_count() < len(manifest.hashes)
+
     async def _download_manifest(self, digest: bytes, machine: int) -> bytes | None:
         """Download and store a manifest from one peer. Return None if the peer does not supply it."""
         try:

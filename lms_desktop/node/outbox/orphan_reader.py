@@ -8,7 +8,7 @@ import logging
 import sqlite3
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass
 from functools import cache
 from itertools import chain
@@ -23,7 +23,7 @@ from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.consensus import Entry
-from lms_desktop.protocol.local import AbandonedSubmission
+from lms_desktop.protocol.local import AbandonedSubmission, ArchiveDamage
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
 from lms_desktop.school import (
     limits,
@@ -37,7 +37,7 @@ from lms_desktop.school.people.recovery_kit import AdministratorAppoint
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
 from lms_desktop.school.schema import Trait, derive_record_id
-from lms_desktop.school.submissions.receipt_verification import parse_submission
+from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.wire import InvalidDataError, decode, encode
 
@@ -45,7 +45,8 @@ MAX_ORPHANS: Final = 20_000
 """The most lost commands (orphans) that are read from one archive folder or one peer."""
 _STUDENT_KINDS: Final = tuple(kind for kind in COMMAND_SPECS if has_trait(kind, Trait.STUDENT_RESTORABLE))
 _SELECT_ORPHANS: Final = f"""
-SELECT v.idx FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session
+SELECT v.idx, l.author, v.timestamp
+FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session
 JOIN school_people p ON p.person = l.author LEFT JOIN school_audit a ON a.position = v.idx
 WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
     AND (p.role <> :student OR a.kind IN {_STUDENT_KINDS} OR v.idx IN (
@@ -54,12 +55,13 @@ WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
 ORDER BY v.idx LIMIT :limit
 """
 _SELECT_SUBMISSIONS: Final = """
-SELECT position FROM school_submissions
+SELECT position, student, timestamp FROM school_submissions
 WHERE position > :fork AND student < :first_new_person
     AND position NOT IN (SELECT position FROM school_erased)
 ORDER BY position LIMIT :limit
 """
 T = TypeVar("T")
+OnDamage = Callable[[ArchiveDamage], object]
 _log = logging.getLogger(__name__)
 
 
@@ -83,54 +85,76 @@ class _AbandonedHistory:
     log: TieredLogReader
     fork: int
     first_new_person: int
+    on_damage: OnDamage
+
+    def reading(self, author: int = 0, timestamp: int = 0) -> AbstractContextManager[None]:
+        """Return a context that reports damage instead of raising it, so that later entries are read."""
+        return _reporting(self.on_damage, ArchiveDamage(self.folder.name, author, timestamp))
 
     def committed(self, sql: str, **values: object) -> Iterator[tuple[Entry, Envelope]]:
-        """Yield the commands at the log indexes that `sql` selects."""
+        """Yield the commands whose log index, author and timestamp `sql` selects."""
         values.update(fork=self.fork, first_new_person=self.first_new_person, limit=MAX_ORPHANS)
-        for (index,) in self.db.execute(sql, values).fetchall():
-            entry = self.log.entry(index)
-            if entry is not None:
-                yield entry, Envelope.parse(decode_payload(entry.payload)[0])
+        with self.reading():
+            for index, author, timestamp in self.db.execute(sql, values):
+                with self.reading(author, timestamp):
+                    entry = self.log.entry(index)
+                    if entry is None:
+                        raise LookupError(index)
+                    yield entry, Envelope.parse(decode_payload(entry.payload)[0])
 
     def pending(self) -> Iterator[outbox_db.Item]:
         """Yield the outbox items without an outcome whose authors exist in both histories."""
-        if (self.folder / outbox_db.FILE_NAME).exists():
-            with _connect(self.folder / outbox_db.FILE_NAME) as outbox:
-                for item in map(outbox_db.Item.from_row, outbox.execute(outbox_db.SELECT_ITEMS)):
-                    if (
-                        item.is_pending
-                        and item.envelope.author < self.first_new_person
-                        and item.envelope.kind in COMMAND_SPECS
-                    ):
+        if not (self.folder / outbox_db.FILE_NAME).exists():
+            return
+        with self.reading(), _connect(self.folder / outbox_db.FILE_NAME) as outbox:
+            for row in outbox.execute(outbox_db.SELECT_ITEMS):
+                with self.reading():
+                    item = outbox_db.Item.from_row(row)
+                    if item.is_pending and item.envelope.author < self.first_new_person:
                         yield item
 
 
-def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
+def read_orphans(
+    data_dir: Path, cluster: ClusterInfo, on_damage: OnDamage = lambda _damage: None
+) -> list[Orphan]:
     """Return the commands of earlier epochs that the current log may lack, oldest first.
 
     Args:
         data_dir: The node's data folder. Its ledger must have reached the current epoch.
-        cluster: Folders of another school, or of this epoch, are skipped. Unreadable ones are logged.
+        cluster: Folders of another school, or of this epoch, are skipped.
+        on_damage: Is told of each entry or folder that cannot be read. The others are still returned.
     """
-    return _read_archives(data_dir, cluster, _read_commands)
+    return _read_archives(data_dir, cluster, _read_commands, on_damage)
 
 
-def read_submissions(data_dir: Path, cluster: ClusterInfo) -> list[ArchivedSubmission]:
+def read_submissions(
+    data_dir: Path, cluster: ClusterInfo, on_damage: OnDamage = lambda _damage: None
+) -> list[ArchivedSubmission]:
     """Like `read_orphans`, for the submissions that students made themselves."""
-    return _read_archives(data_dir, cluster, _read_submissions)
+    return _read_archives(data_dir, cluster, _read_submissions, on_damage)
 
 
 def _read_archives(
-    data_dir: Path, cluster: ClusterInfo, read: Callable[[_AbandonedHistory], Iterator[T]]
+    data_dir: Path,
+    cluster: ClusterInfo,
+    read: Callable[[_AbandonedHistory], Iterator[T]],
+    on_damage: OnDamage,
 ) -> list[T]:
     results: list[T] = []
     for folder in sorted(data_dir.glob("before-*")):
-        try:
+        with _reporting(on_damage, ArchiveDamage(folder.name, 0, 0)):
             if may_have_orphans(folder, cluster):
-                results.extend(_read_folder(data_dir, folder, read))
-        except (NodeError, InvalidDataError, OSError, sqlite3.Error):
-            _log.exception("orphaned commands in %s cannot be read", folder.name)
+                results.extend(_read_folder(data_dir, folder, read, on_damage))
     return results
+
+
+@contextmanager
+def _reporting(on_damage: OnDamage, damage: ArchiveDamage) -> Iterator[None]:
+    try:
+        yield
+    except (NodeError, InvalidDataError, OSError, sqlite3.Error, LookupError, ValueError) as error:
+        _log.error("part of %s cannot be read: %s", damage.folder, type(error).__name__)
+        on_damage(damage)
 
 
 def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
@@ -140,7 +164,7 @@ def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
 
 
 def _read_folder(
-    data_dir: Path, folder: Path, read: Callable[[_AbandonedHistory], Iterator[T]]
+    data_dir: Path, folder: Path, read: Callable[[_AbandonedHistory], Iterator[T]], on_damage: OnDamage
 ) -> Iterator[T]:
     # The machine that the school was recovered from keeps its ledger and archives only its outbox.
     source = folder if (folder / database.LEDGER_FILE).exists() else data_dir
@@ -163,7 +187,7 @@ def _read_folder(
             "WHERE position > ? AND kind IN (?, ?) AND code = 0",
             (limits.MAX_NUMBER, fork, PersonAdd.KIND, AdministratorAppoint.KIND),
         )
-        yield from read(_AbandonedHistory(folder, db, log, fork, first_new_person))
+        yield from read(_AbandonedHistory(folder, db, log, fork, first_new_person, on_damage))
 
 
 def _read_commands(history: _AbandonedHistory) -> Iterator[Orphan]:
@@ -173,9 +197,11 @@ def _read_commands(history: _AbandonedHistory) -> Iterator[Orphan]:
     for entry, envelope in history.committed(
         _SELECT_ORPHANS, student=int(Role.STUDENT), student_records=records
     ):
-        yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=entry.index)
+        with history.reading(envelope.author, entry.timestamp):
+            yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=entry.index)
     for item in history.pending():
-        yield _build_orphan(db, item.envelope, item.queued_ms, first_new_person, label=item.label)
+        with history.reading(item.envelope.author, item.queued_ms):
+            yield _build_orphan(db, item.envelope, item.queued_ms, first_new_person, label=item.label)
 
 
 def _read_submissions(history: _AbandonedHistory) -> Iterator[ArchivedSubmission]:
@@ -186,11 +212,14 @@ def _read_submissions(history: _AbandonedHistory) -> Iterator[ArchivedSubmission
     committed = ((envelope, entry.timestamp) for entry, envelope in history.committed(_SELECT_SUBMISSIONS))
     pending = ((item.envelope, item.queued_ms) for item in history.pending())
     for envelope, timestamp in chain(committed, pending):
-        command = parse_submission(envelope.raw)
-        if command is None or command.collected_from:
+        if envelope.kind != Submission.KIND:
             continue
-        key = (envelope.author, envelope.client_session, envelope.seq)
-        for row in get_assignment(history.db, command.assignment):
+        with history.reading(envelope.author, timestamp):
+            command = decode(Submission, envelope.body)
+            if command.collected_from:
+                continue
+            key = (envelope.author, envelope.client_session, envelope.seq)
+            (row,) = get_assignment(history.db, command.assignment)
             details = AbandonedSubmission(
                 envelope.raw, row.course, row.content.title, keys_of(envelope.author)
             )

@@ -46,7 +46,7 @@ from lms_desktop.school.recovery.orphans import replacement_client_session, stud
 from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
-from lms_desktop.wire import InvalidDataError, decode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, InvalidDataError, decode
 
 POLL_INTERVAL_S: Final = 1.0
 REQUEST_TIMEOUT_S: Final = 5.0
@@ -76,6 +76,7 @@ class OrphanTracker:
         self._enrolments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by student
         self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
         self._abandoned = AbandonedWork(host.ledger)
+        self._damage: tuple[local.ArchiveDamage, ...] = ()
         self.loaded = me.cluster.epoch <= 1
         """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
         self._caught_up = asyncio.Event()
@@ -85,6 +86,7 @@ class OrphanTracker:
         )
         server.register(local.ListOrphans, lambda request: self._page(request.start))
         server.register(local.GetAbandonedSubmission, self._abandoned.get)
+        server.register(local.ListArchiveDamage, self._list_damage)
         server.register(local.CountOrphans, self._count)
         server.register(local.ReopenClientSession, self._reopen_client_session)
         server.register(
@@ -155,14 +157,19 @@ class OrphanTracker:
         if self._ledger.epoch < self._me.cluster.epoch:
             await self._caught_up.wait()
         self._host.commit_applied()  # the worker thread sees committed rows only
+        damage: list[local.ArchiveDamage] = []
         try:
-            orphans = await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster)
-            for submission in await asyncio.to_thread(read_submissions, self._me.folder, self._me.cluster):
+            orphans = await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster, damage.append)
+            for submission in await asyncio.to_thread(
+                read_submissions, self._me.folder, self._me.cluster, damage.append
+            ):
                 self._abandoned.add(submission)
                 await asyncio.sleep(0)
+            self._damage = tuple({(each.folder, each.author): each for each in damage}.values())
             await self._add_all(orphans)
         finally:
             self.loaded = True
+        self._notify()
         fetched: set[int] = set()
         while True:
             for storage_node in (
@@ -297,9 +304,12 @@ class OrphanTracker:
 
     # --- Requests ---
 
-    def _page(self, start: int) -> tuple[Orphan, ...]:
+    def _require_loaded(self) -> None:
         if not self.loaded:
             raise RequestRejectedError("busy", translatable("This computer is still syncing"))
+
+    def _page(self, start: int) -> tuple[Orphan, ...]:
+        self._require_loaded()
         if not self._pending or start >= len(self._known):
             return ()
         return tuple(
@@ -308,6 +318,10 @@ class OrphanTracker:
             else Orphan(*key, None, self._replacement(key[0], ref) or 0)
             for ref, key in islice(self._known.items(), start, start + ORPHANS_PER_PAGE)
         )
+
+    def _list_damage(self, _request: local.ListArchiveDamage) -> tuple[local.ArchiveDamage, ...]:
+        self._require_loaded()
+        return self._damage[:MAX_ARRAY_ITEMS]
 
     def _count(self, request: local.CountOrphans) -> int:
         if not self.loaded:  # they could not be listed yet

@@ -120,7 +120,7 @@ DIALOG_TOPICS = {
     "pairing": "guides/home-access.md#pair-a-device",
     "devices": "guides/home-access.md#remove-a-device",
     "access": "guides/home-access.md#turn-on-home-access",
-    "held_changes": "guides/home-access.md#review-held-changes",
+    "unsent_work": "guides/unsent-work.md",
     "course_dialog": "guides/instructor.md#create-a-course",
     "copy_dialog": "guides/instructor.md#reuse-a-course",
     "post": "guides/instructor.md#post-to-parallel-classes",
@@ -159,6 +159,7 @@ DIALOG_TOPICS = {
 _COMMON_GUIDES = (
     "guides/accessibility.md",
     "guides/home-access.md",
+    "guides/unsent-work.md",
 )
 _TEACHING_GUIDES = (
     "guides/instructor.md",

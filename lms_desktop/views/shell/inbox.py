@@ -7,22 +7,18 @@ the dashboard and its badge in the sidebar show them.
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
-from functools import partial
 
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QWidget
 
-from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
-from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, dismiss_submission
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.inbox import InboxItem, InboxKind
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.screen.page import InboxEntry, Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import Card, EmptyState, label, set_visible
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
+from lms_desktop.views.widgets.common import EmptyState, label, set_visible
+from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tables import Column, Table
@@ -148,22 +144,6 @@ def _route_for_conflict(item: InboxItem, role: Role) -> Route:
     return Route(ANNOUNCEMENT_ROUTES[role])
 
 
-def show_notice(parent: QWidget, session: Session, notice: RejectionNotice, messages: Notifier) -> Dialog:
-    """Open a dialog that explains why a write was rejected.
-
-    The write's author can clear the notice there. Staff can dismiss a student's rejected submission.
-    """
-    is_own = notice.row.author == session.person.number
-    prompt = ConfirmPrompt(notice.heading, notice.text, _("Clear notice") if is_own else _("Dismiss"))
-    action = partial(clear_notice if is_own else dismiss_submission, session, notice.row.rejection)
-    dialog = confirm(parent, "rejection", prompt, messages, action)
-    dialog.cancel_button.setText(_("Close"))
-    dialog.cancel_button.setAccessibleName(_("Close"))
-    if has_text(notice.row):
-        dialog.tasks.start(_add_rejected_texts(dialog, session, notice))
-    return dialog
-
-
 def show_kit_notice(parent: QWidget, item: InboxItem, messages: Notifier) -> None:
     """Open a dialog that explains an inbox item about the recovery kit."""
     text = _(
@@ -174,12 +154,6 @@ def show_kit_notice(parent: QWidget, item: InboxItem, messages: Notifier) -> Non
     dialog.cancel_button.hide()
     dialog.add(label(text, wrap=True))
     dialog.open()
-
-
-async def _add_rejected_texts(dialog: Dialog, session: Session, notice: RejectionNotice) -> None:
-    for each in await load_rejected_texts(session, notice.rows):
-        text = PostText("rejection.text", each.heading, each.text)
-        dialog.add(Card(label(each.heading, "strong", wrap=True), text, padding=10, role="inset"))
 
 
 class StatusHistoryDialog(Dialog):

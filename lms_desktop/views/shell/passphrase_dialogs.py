@@ -1,21 +1,17 @@
-"""Dialogs for changing the passphrase, and for recovering text that was autosaved before a reset."""
+"""Dialogs for changing the passphrase."""
 
 from __future__ import annotations
-
-import asyncio
-from pathlib import Path
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.key_unlock import format_as_digits
-from lms_desktop.client.passphrases import PreparedChange, prepare_change, publish_change, recover_autosaves
+from lms_desktop.client.passphrases import PreparedChange, prepare_change, publish_change
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import label, named
-from lms_desktop.views.widgets.dialogs import Dialog, check_box, choose_folder, form_field, secret_field
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, secret_field
 
 
 class ChangePassphraseDialog(Dialog):
@@ -86,54 +82,3 @@ class NewPassphraseDialog(Dialog):
     async def _publish(self) -> None:
         await self._context.workspaces.flush()
         await publish_change(self._context.session, self._change)
-
-
-class RecoverAutosavesDialog(Dialog):
-    """Asks for the passphrase from before a reset or restore, to reopen the text and files saved under it."""
-
-    def __init__(self, parent: QWidget, context: PageContext, *, has_abandoned_work: bool = False) -> None:
-        super().__init__(
-            parent, "recover_autosaves", _("Recover unsent work"), _("&Recover"), context.messages
-        )
-        self._session = context.session
-        self._has_abandoned_work = has_abandoned_work
-        self._old = secret_field("recover_autosaves.old", _("Old passphrase"))
-        text = _(
-            "Your old passphrase opens what was autosaved on this computer before the reset. Recover it only "
-            "if you worked here yourself: anyone who knew that passphrase could have written it."
-        )
-        if has_abandoned_work:
-            text += "\n\n" + _(
-                "To get back lost submissions, enter the passphrase that you had when you submitted them. "
-                "Then choose a folder that only you can open."
-            )
-        elif self._session.person.role is Role.STUDENT:
-            text += "\n\n" + _("Submissions that were lost when the school was restored are sent again.")
-        self.add(label(text, wrap=True), form_field(_("Old &passphrase"), self._old))
-        self.on_submit = self._recover
-
-    async def _ask_for_folder(self) -> Path:
-        answer: asyncio.Future[Path] = asyncio.get_running_loop().create_future()
-
-        def on_chosen(folder: Path) -> None:
-            if not answer.done():
-                answer.set_result(folder)
-
-        dialog = choose_folder(self, _("Choose a folder"), on_chosen)
-        dialog.rejected.connect(lambda: answer.cancel())
-        return await answer
-
-    async def _recover(self) -> None:
-        folder = await self._ask_for_folder() if self._has_abandoned_work else None
-        if not await recover_autosaves(self._session, old_passphrase=self._old.text(), folder=folder):
-            raise InvalidInputError(
-                _("There is nothing to recover on this computer."),
-                hint=_("Try the computer that you were using.")
-                if folder is None
-                else _("Enter the passphrase that you had when you submitted."),
-            )
-        self.messages.success(
-            _("Recovered. Open the page on which you were typing. Files are listed at your next sign-in.")
-            if folder is None
-            else _("Check the files in “{folder}”, and submit them again.").format(folder=folder)
-        )

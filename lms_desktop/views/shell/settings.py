@@ -11,7 +11,6 @@ from lms_desktop.client.home_access.devices import load_devices
 from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions.abandoned import list_abandoned
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Changes
@@ -21,7 +20,7 @@ from lms_desktop.views.home_access.pairing import PairDeviceDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
-from lms_desktop.views.shell.passphrase_dialogs import ChangePassphraseDialog, RecoverAutosavesDialog
+from lms_desktop.views.shell.passphrase_dialogs import ChangePassphraseDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.widgets.common import (
     Card,
@@ -123,11 +122,7 @@ class SettingsPage(Page):
             self._review_notice,
             gap=12,
         )
-        self._has_abandoned_work = False
-        self._recover = button(
-            _("Recover unsent work ..."), "settings.recover_autosaves", on_click=self._open_recovery
-        )
-        self._recover.hide()
+        unsent = button(_("Unsent work ..."), "settings.unsent_work", on_click=self._show_unsent_work)
         cards = [
             Card(
                 label(_("Security"), "section"),
@@ -135,7 +130,7 @@ class SettingsPage(Page):
                 self._unlock_hint,
                 hbox(self.pin, None),
                 hbox(self._build_passphrase_button(), None),
-                hbox(self._recover, None),
+                hbox(unsent, None),
                 gap=12,
             ),
             *self._build_access_cards(),
@@ -190,8 +185,10 @@ class SettingsPage(Page):
             on_click=lambda: ChangePassphraseDialog(self, self.context).open(),
         )
 
-    def _open_recovery(self) -> None:
-        RecoverAutosavesDialog(self, self.context, has_abandoned_work=self._has_abandoned_work).open()
+    def _show_unsent_work(self) -> None:
+        from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog  # rarely needed, slow to import
+
+        UnsentWorkDialog(self, self.context).open()
 
     def _build_report_cards(self) -> Card:
         check = button(
@@ -291,9 +288,6 @@ class SettingsPage(Page):
             self._home_access.setVisible(access.gateway_enabled or bool(devices))
         self._show_school()
         self._show_pin()
-        self._has_abandoned_work = bool(await list_abandoned(self.session))
-        was_reset = not self.session.decryptor.has_own_key(1)
-        set_visible(self._recover, was_reset or self._has_abandoned_work)
 
     def _show_school(self) -> None:
         minutes = self.session.idle_minutes

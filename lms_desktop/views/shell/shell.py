@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
+from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
@@ -33,6 +34,7 @@ from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, OutboxItem, StatusChanged
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.rollover.course_setup import CourseSetupStatus
 from lms_desktop.views.screen.intervals import Intervals
@@ -47,7 +49,6 @@ from lms_desktop.views.shell.inbox import (
     build_entries,
     route_for_item,
     show_kit_notice,
-    show_notice,
 )
 from lms_desktop.views.shell.lesson_end import LessonEndWatcher
 from lms_desktop.views.shell.pending_saves import PendingSaves
@@ -91,6 +92,9 @@ from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
 from lms_desktop.views.widgets.view_state import ViewStates, collect_view_states, set_view_states
+
+if TYPE_CHECKING:
+    from lms_desktop.client.recovery.unsent_work import UnsentWork
 
 LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
@@ -222,9 +226,11 @@ class Shell(QWidget):
     def _build_conditions(self) -> None:
         self._projector = StatusMessage()
         self.status_banner = StatusMessage()
-        review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_lost_changes)
+        review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_unsent_work)
         self.lost_changes = StatusMessage(action=review)
-        review = button(_("Review"), "header.held_changes", kind="link", on_click=self._show_held_changes)
+        review = button(
+            _("Review"), "header.held_changes", kind="link", on_click=lambda: self.show_unsent_work(held=True)
+        )
         self.held_changes = StatusMessage(action=review)
         self.waiting_changes = WaitingChangesStatus(self, self.context)
         self.course_setup = CourseSetupStatus(self.context, self.tasks)
@@ -592,6 +598,7 @@ class Shell(QWidget):
             self.course_setup.start()
             await self._count_held_changes()
             await self._load_waiting_changes()
+        self.tasks.start(self._warn_of_lost_work(), key="lost_work")
         await self._count_lost_changes()
         await self._load_status()
         await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
@@ -616,16 +623,24 @@ class Shell(QWidget):
         await self.waiting_changes.load()
         self._update_conditions()
 
-    def _show_held_changes(self) -> None:
-        from lms_desktop.views.recovery.held_changes import HeldChangesDialog  # rarely needed, slow to import
+    def show_unsent_work(self, *, held: bool = False, rejection: int = 0) -> None:
+        """Open the list of work that did not arrive, optionally at its first held change or a rejection."""
+        from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog  # rarely needed, slow to import
 
-        HeldChangesDialog(self, self.context).open()
+        UnsentWorkDialog(
+            self, self.context, lambda item: item.is_held if held else item.key == rejection
+        ).open()
 
-    def show_lost_changes(self) -> None:
-        """Open the list of the person's changes that a recovery left out."""
-        from lms_desktop.views.recovery.lost_changes import LostChangesDialog  # rarely needed, slow to import
+    @cached_property
+    def _unsent_work(self) -> UnsentWork:
+        from lms_desktop.client.recovery.unsent_work import UnsentWork  # rarely needed, slow to import
 
-        LostChangesDialog(self, self.context).open()
+        return UnsentWork(self.session)
+
+    async def _warn_of_lost_work(self) -> None:
+        was_restored = len(await self.session.query(list_epochs)) > 1
+        if was_restored and (warning := await self._unsent_work.load_warning()):
+            self.messages.warning(warning)
 
     async def _recover_lost_submissions(self) -> None:
         for warning in await self._lost_work.run():
@@ -850,7 +865,7 @@ class Shell(QWidget):
         elif item.kind is inbox_api.InboxKind.RECOVERY_KIT:
             show_kit_notice(self, item, self.messages)
         elif item.notice is not None:
-            show_notice(self, self.session, item.notice, self.messages)
+            self.show_unsent_work(rejection=item.notice.row.rejection)
         else:
             self.show_sync_status()
 

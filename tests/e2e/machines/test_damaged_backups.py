@@ -14,6 +14,8 @@ import pytest
 
 from lms_desktop.backup.format import PartKind
 from lms_desktop.cli import admin
+from lms_desktop.client.recovery.unsent_work import UnsentWork
+from lms_desktop.client.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.backup import last_backup
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
@@ -53,6 +55,17 @@ def submitted(classroom: Classroom, stick: Path, tmp_path: Path) -> list[bytes]:
         manifests.append(item.manifest)
         assert run_admin(only, "backup", stick) == 0
     return manifests
+
+
+async def list_unsent(node: DemoNode, username: str, passphrase: str) -> list[str]:
+    session = await sign_in(node.link, username=username, passphrase=passphrase, user_data=node.user_data)
+    work = UnsentWork(session)
+
+    async def is_loaded() -> bool:
+        return not any(item.is_error for item in await work.load())
+
+    await eventually(is_loaded)
+    return [item.status for item in await work.load()]
 
 
 def run_admin(node: DemoNode, *arguments: object) -> int:
@@ -159,7 +172,12 @@ def test_alarm_survives_a_restart_and_ends_with_a_good_backup(classroom: Classro
 
 @pytest.mark.parametrize("kind", [PartKind.CHUNK, PartKind.MANIFESTS])
 def test_damaged_part_costs_only_one_file_which_is_named(
-    stick: Path, submitted: list[bytes], new: DemoNode, capsys: pytest.CaptureFixture[str], kind: PartKind
+    classroom: Classroom,
+    stick: Path,
+    submitted: list[bytes],
+    new: DemoNode,
+    capsys: pytest.CaptureFixture[str],
+    kind: PartKind,
 ) -> None:
     part = last_part(stick, kind)
     (part.parents[2] / "copies" / part.name).unlink(missing_ok=True)
@@ -167,6 +185,8 @@ def test_damaged_part_costs_only_one_file_which_is_named(
     assert run_admin(new, "restore", stick, "--kit-only") == 0
     assert re.findall(r"Testing / Work \d+ / (.*)", capsys.readouterr().out) == ["Yusuf Demir"]
     assert has_blob(new, submitted[0])
+    for username, statuses in (("mia", []), ("yusuf", ["Files missing"])):
+        assert asyncio.run(list_unsent(new, username, classroom.passphrase(username))) == statuses
 
 
 @pytest.mark.usefixtures("submitted")

@@ -25,7 +25,12 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.messages import threads
-from lms_desktop.client.passphrases import prepare_change, publish_change, recover_autosaves
+from lms_desktop.client.passphrases import (
+    open_earlier_keys,
+    prepare_change,
+    publish_change,
+    recover_earlier_work,
+)
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.collecting import collect_attempts
 from lms_desktop.client.records import load_records, save_record
@@ -88,8 +93,8 @@ def test_reset_and_deactivation_end_open_sessions_and_keep_unsent_text(classroom
         teacher = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
         assert await teacher.local_autosaves.load("reply", SavedText) is None
         with pytest.raises(SignInError):
-            await recover_autosaves(teacher, old_passphrase="wrong")
-        assert await recover_autosaves(teacher, old_passphrase=old) == 1
+            await recover_earlier_work(teacher, await open_earlier_keys(teacher, "wrong"))
+        assert await recover_earlier_work(teacher, await open_earlier_keys(teacher, old)) == 1
         assert await teacher.local_autosaves.load("reply", SavedText) == SavedText(TEXT)
         await people.set_active(classroom.admin, person=teacher.person.number, active=False)
         await wait_until_ended(teacher)
@@ -177,7 +182,7 @@ def test_old_passphrase_recovers_text_and_edited_files(classroom: Classroom, cha
         student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
         with pytest.raises(FileWriteError):
             working_copies.restore(student)
-        assert await recover_autosaves(student, old_passphrase=old) == 2
+        assert await recover_earlier_work(student, await open_earlier_keys(student, old)) == 2
         assert await student.local_autosaves.load("reply", SavedText) == SavedText(TEXT)
         assert file.read_text() == TEXT
 

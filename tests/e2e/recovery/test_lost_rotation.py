@@ -15,7 +15,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.encryption import QuestionContent, encrypt_item
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.messages.threads import list_course_threads
-from lms_desktop.client.passphrases import prepare_change, recover_autosaves
+from lms_desktop.client.passphrases import open_earlier_keys, prepare_change, recover_earlier_work
 from lms_desktop.client.people.access import load_dependencies
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
@@ -91,9 +91,9 @@ async def test_staff_can_open_work_whose_course_key_was_lost(
         await wait_for_sync(student)
     if passphrase == "reset":  # What a revoked key signed is never sent unasked.
         assert await student.query(list_student_submissions, student.person.number, ()) == []
-        assert await recover_autosaves(student, old_passphrase=old_passphrase)
+        assert await recover_earlier_work(student, await open_earlier_keys(student, old_passphrase))
         await wait_for_sync(student)
-        assert await recover_autosaves(student, old_passphrase=old_passphrase) == 0
+        assert await recover_earlier_work(student, await open_earlier_keys(student, old_passphrase)) == 0
 
     current, _first = await student.query(list_student_submissions, student.person.number, ())
     assert current.is_current

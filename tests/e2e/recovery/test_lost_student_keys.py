@@ -1,6 +1,8 @@
 """Students get back the files of lost submissions, even if the keys that signed them were lost too."""
 
 import asyncio
+import sqlite3
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
@@ -10,11 +12,13 @@ from lms_desktop.client import signin
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejections import list_own_rejections, load_staff_notices
 from lms_desktop.client.courses.course import enrol
-from lms_desktop.client.errors import SignInError
+from lms_desktop.client.errors import ClientError, SignInError
 from lms_desktop.client.grading.grading_list import open_submission
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines.machines import create_provisioning_file
-from lms_desktop.client.passphrases import recover_autosaves
+from lms_desktop.client.passphrases import open_earlier_keys, recover_earlier_work
 from lms_desktop.client.people import people
+from lms_desktop.client.recovery.unsent_work import UnsentWork, save_copies
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.abandoned import list_abandoned
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
@@ -42,7 +46,10 @@ def essay(tmp_path: Path) -> Path:
 async def recover_essay(student: Session, passphrase: str, parent: Path) -> Path:
     folder = parent / f"recovered-{student.person.username}"
     folder.mkdir(exist_ok=True)
-    assert await recover_autosaves(student, old_passphrase=passphrase, folder=folder)
+    work = UnsentWork(student)
+    assert await work.load_warning()
+    work.keyring.append(await open_earlier_keys(student, passphrase))
+    await save_copies([item for item in await work.load() if item.open_files], folder, str)
     (saved,) = folder.glob("*/*")
     assert saved.read_text() == "My essay"
     return saved
@@ -82,10 +89,10 @@ async def test_work_whose_signing_key_was_lost_is_reported_and_can_be_submitted_
         student = await sign_in_again(student, restored_passphrase)
     await wait_for_sync(student)
     for _sign_in in range(2):
-        messages = await LostSubmissionMonitor(student).run()
+        await LostSubmissionMonitor(student).run()
         await wait_for_sync(student)
         assert ["submit again" in notice.text for notice in await load_staff_notices(teacher)] == [True]
-        assert ["Recover unsent work" in message for message in messages] == [True]
+        assert await UnsentWork(student).load_warning()
     assert len(await list_own_rejections(student)) == 1
 
     with pytest.raises(SignInError):
@@ -100,6 +107,7 @@ async def test_work_whose_signing_key_was_lost_is_reported_and_can_be_submitted_
     assert await read_single_file(await open_submission(teacher, version=version)) == b"My essay"
     assert await load_staff_notices(teacher) == []
     assert await LostSubmissionMonitor(student).run() == ()
+    assert await UnsentWork(student).load_warning() == ""
 
     admin = await sign_in(room.school, "ines")
     await erase(admin, entries=(), reason="Requested", person=student.person.number)
@@ -150,3 +158,48 @@ async def test_a_computer_that_rejoins_a_restored_school_returns_later_work(
     finally:
         school.close()
         new.close()
+
+
+@async_test
+async def test_locked_and_damaged_work_is_named_and_the_rest_is_saved(
+    classroom: Classroom, tmp_path: Path, essay: Path
+) -> None:
+    (node,) = classroom.school.nodes
+    student = classroom.students[0]
+    passphrases = [classroom.passphrase("mia")]
+    async with abandoned_history(classroom):
+        for number in range(3):
+            passphrases.append(await change_passphrase(student, passphrases[-1]))
+            student = await sign_in_again(student, passphrases[-1])
+            await asyncio.to_thread(essay.write_text, f"Version {number}")
+            await submit_file(student, classroom.assignment, essay)
+        await student.local_autosaves.save("reply", SavedText("Dear Omar"))
+    node.stop()
+    (archived,) = node.data.glob("before-*/ledger.db")
+    with closing(sqlite3.connect(archived)) as db, db:
+        db.execute(
+            "UPDATE raft_log SET payload = x'c1' WHERE idx = (SELECT min(position) FROM school_submissions)"
+        )
+    await node.restart()
+    student = await sign_in_again(student, passphrases[0])
+    await wait_for_sync(student)
+    work = UnsentWork(student)
+    await eventually(work.load_warning)
+    statuses = [item.status for item in await work.load() if item.status != "Rejected"]
+    assert statuses == ["Locked", "Locked", "Locked", "Damaged"]
+    assert await UnsentWork(await sign_in(classroom.school, "yusuf")).load() == []
+
+    locked = (await work.load())[0]
+    keys = await open_earlier_keys(student, passphrases[-1])
+    work.keyring.append(keys)
+    assert await recover_earlier_work(student, keys)
+    items = await work.load()
+    assert not any(item.is_locked for item in items)
+    folder = tmp_path / "copies"
+    folder.mkdir()
+    with pytest.raises(ClientError, match=f"Not saved: {locked.what}"):
+        await save_copies([locked, *items], folder, lambda item: item.why)
+    assert {path.read_text() for path in folder.glob("*/essay.txt")} == {"Version 1", "Version 2"}
+
+    await work.discard(items)
+    assert await UnsentWork(student).load() == []

@@ -22,7 +22,7 @@ from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.plan.page import PlanPage
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.shell.inbox import route_for_item, show_notice
+from lms_desktop.views.shell.inbox import route_for_item
 from lms_desktop.views.widgets.common import ScrollPage, find_ancestor
 from tests.support.discussions import topic_content
 from tests.support.polling import eventually
@@ -166,9 +166,10 @@ def test_posts_are_revealed_edited_and_locked(omar: Actor, mia: Actor) -> None:
     item = inbox_item(mia, InboxKind.REJECTED)
     assert item is not None
     assert item.notice is not None
-    show_notice(mia.window, mia.window.session, item.notice, mia.page.messages)
-    assert mia.find("rejection.text").toPlainText() == "Too late"
-    mia.press("rejection.ok", settle=False)
+    mia.page.context.open_inbox_item(item)
+    mia.wait_until(lambda: mia.find("unsent_work.content").toPlainText().endswith("Too late"))
+    mia.press("unsent_work.discard", settle=False)
+    mia.press("discard_changes.ok", settle=False)
     mia.wait_until(lambda: not panel.discussion.unsent)
 
     omar.press(f"discussion.post.{post}.student")

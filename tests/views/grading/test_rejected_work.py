@@ -83,7 +83,9 @@ def test_staff_dismiss_rejected_work_and_the_student_clears_the_notice(rejected:
     mia.wait_for_text("has decided not to accept it")
     mia.wait_until(lambda: any("did not accept" in item.title for item in mia.window.shell.inbox))
     open_inbox_item(mia, InboxKind.REJECTED)
-    mia.press("rejection.ok")
+    mia.wait_until(mia.find("unsent_work.discard").isEnabled)
+    mia.press("unsent_work.discard")
+    mia.press("discard_changes.ok")
     mia.wait_until(lambda: not has_inbox_item(mia, InboxKind.REJECTED))
 
 

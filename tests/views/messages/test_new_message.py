@@ -7,7 +7,6 @@ from lms_desktop.client.messages import sending
 from lms_desktop.client.messages import threads as api
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.views.shell.inbox import show_notice
 from lms_desktop.views.widgets.people_picker import PERSON_ROLE
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
@@ -108,6 +107,6 @@ def test_notice_of_a_rejected_message_shows_its_text_and_recipient(open_app) -> 
     omar.run(unenrol(session, course=number, student=student.person))
     omar.run(sending.message_students(session, course=number, students=[student.person], text="See me."))
     (notice,) = omar.run(eventually(lambda: load_author_notices(session)))
-    show_notice(omar.window, session, notice, omar.page.messages)
-    assert omar.find("rejection.text").toPlainText() == "See me."
-    omar.wait_for_text(f"Message to {student.name}")
+    omar.window.shell.show_unsent_work(rejection=notice.row.rejection)
+    content = omar.find("unsent_work.content")
+    omar.wait_until(lambda: content.toPlainText().endswith(f"Message to {student.name}\nSee me."))

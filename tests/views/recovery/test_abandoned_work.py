@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
@@ -41,24 +40,22 @@ def test_student_saves_lost_files_from_settings(
     folder = tmp_path / "recovered"
     folder.mkdir()
     student = open_app("A").sign_in("mia")
-    student.wait_for_text("choose Recover unsent work")
+    student.wait_for_text("Choose Unsent work")
     student.window.shell.context.navigate(Route("settings"))
     student.press("settings.more")
-    student.press("settings.recover_autosaves")
-    dialog = student.dialog("recover_autosaves")
+    student.press("settings.unsent_work")
+    dialog = student.dialog("unsent_work")
+    student.wait_until(lambda: "need the passphrase" in dialog.content.toPlainText())
     (restored,) = [person.passphrase for person in school.people if person.username == "mia"]
-    student.type("recover_autosaves.old", restored)
-    student.press("recover_autosaves.ok", settle=False)
-    student.wait_until(lambda: dialog.findChildren(QFileDialog))
-    dialog.findChildren(QFileDialog)[0].reject()
-    student.wait_until(student.find("recover_autosaves.ok").isEnabled)
+    student.type("unsent_work.passphrase", restored)
+    student.press("unsent_work.unlock", settle=False)
+    student.wait_until(lambda: "passphrase" in dialog.error_banner.text())
 
-    student.press("recover_autosaves.ok", settle=False)
+    student.type("unsent_work.passphrase", passphrase)
+    student.press("unsent_work.unlock", settle=False)
+    student.wait_until(lambda: not dialog.table.selected_row().is_locked)
+    student.wait_until(student.find("unsent_work.save").isEnabled)
+    student.press("unsent_work.save", settle=False)
     student.choose_file(folder)
-    student.wait_until(lambda: "Enter the passphrase that you had when" in student.visible_text(dialog))
-
-    student.type("recover_autosaves.old", passphrase)
-    student.press("recover_autosaves.ok", settle=False)
-    student.choose_file(folder)
-    student.wait_until_closed("recover_autosaves")
+    student.wait_for_text("Saved in")
     assert [path.read_text() for path in folder.glob("*/essay.txt")] == ["My essay"]

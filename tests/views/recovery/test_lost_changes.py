@@ -23,9 +23,9 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     instructor.wait_for_text("20 of your changes were left out")
     instructor.wait_until(lambda: "Some work is missing" in instructor.window.shell.status.text())
     instructor.press("header.lost_changes", settle=False)
-    dialog = instructor.find("lost_changes")
+    dialog = instructor.find("unsent_work")
     instructor.wait_until(dialog.submit_button.isEnabled)
-    assert dialog.submit_button.text() == "Restore 17 changes"
+    assert dialog.submit_button.text() == "Send 17 changes again"
     assert dialog.height() < instructor.window.height()
     details = ""
     for number in range(20):
@@ -34,6 +34,7 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     for content in ("Points: 17.5", "Feedback: Well argued", "Reason: Ill", "notes.txt", "Text: Translate."):
         assert content in details
 
+    dialog.table.selectAll()
     dialog.submit_button.click()
     instructor.wait_until(lambda: dialog.table.rows.rowCount() == 4)
     assert "cannot be restored" in dialog.content.toPlainText()
@@ -41,6 +42,6 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     assert "depends on another change" in dialog.content.toPlainText()
 
     dialog.table.selectAll()
-    instructor.press("lost_changes.discard", settle=False)
+    instructor.press("unsent_work.discard", settle=False)
     instructor.press("discard_changes.ok", settle=False)
     instructor.wait_until(instructor.window.shell.lost_changes.isHidden)

@@ -50,7 +50,7 @@ WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "AppointmentDialog": "nobody is signed in, so there is no key to encrypt an autosave with",
     "CrashDialog": "read-only",
-    "ChangesDialog": "read-only",
+    "UnsentWorkDialog": "read-only, apart from a passphrase",
     "PairDeviceDialog": "a confirmation with the passphrase",
     "PairingCodeDialog": "read-only",
     "QuarantineDialog": "read-only",

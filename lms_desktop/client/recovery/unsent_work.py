@@ -1,0 +1,342 @@
+"""One list of the work that did not arrive: lost, rejected, held or locked on this computer (ADR 0096).
+
+The list only describes items. Each source keeps its own rule about who may send, accept or discard them.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.client.audit import rejections
+from lms_desktop.client.audit.rejected_text import load_rejected_texts
+from lms_desktop.client.audit.rejections import RejectionNotice
+from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError, SignedOutError
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.download import save_all
+from lms_desktop.client.files.file_names import portable_name, summarize_names
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.recovery import held_changes, restorer
+from lms_desktop.client.recovery.held_changes import HeldChange
+from lms_desktop.client.recovery.lost_changes import LostChange, load_lost_changes
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import abandoned, working_copies
+from lms_desktop.client.submissions.decryption import read_file_list
+from lms_desktop.client.submissions.submit import has_submitted_since
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import GetCommand, IsBlobLost, ListArchiveDamage
+from lms_desktop.school.machines.lifecycle import list_epochs
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.schema import ERASED_HASH, derive_record_id
+from lms_desktop.school.submissions.submissions import Submission, list_student_submissions
+from lms_desktop.school.years import CURRENT_COURSES
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.keyring import PersonKeys
+from lms_desktop.wire import InvalidDataError, Record, decode
+
+_DISCARDED_PREFIX: Final = "discarded-work/"
+
+
+@dataclass(slots=True)
+class UnsentItem:
+    """One row of the list. Its texts are translated.
+
+    Attributes:
+        key: The record ID of its command, or a name if it has none.
+        when: Unix time in ms, or 0 if it is unknown.
+        why: What happened, and what to do.
+        text: The content of a rejected message.
+        change: Set for a lost or held change.
+        notice: Set if the ledger has recorded a rejection.
+        open_files: Opens the files of the user's own submission.
+        is_locked: It needs another of the user's passphrases.
+        is_replaced: The student has submitted again since.
+        is_error: It stands for a part of the list that could not be loaded.
+    """
+
+    key: int | str
+    who: str
+    what: str
+    when: int
+    status: str
+    why: str
+    text: str = ""
+    change: LostChange | None = None
+    notice: RejectionNotice | None = None
+    open_files: Callable[[], Awaitable[StoredFiles]] | None = None
+    is_locked: bool = False
+    is_replaced: bool = False
+    is_error: bool = False
+
+    @property
+    def can_send(self) -> bool:
+        """Whether the user may send it again or, if it is held, accept it."""
+        return self.change is not None and not self.change.manual_reason
+
+    @property
+    def is_held(self) -> bool:
+        """Whether it is a change by staff that needs an instructor's review."""
+        return isinstance(self.change, HeldChange)
+
+
+class _Discarded(Record):
+    """Marks an item that has no record in the ledger as discarded on this computer."""
+
+    @property
+    def is_only_copy(self) -> bool:
+        return False
+
+
+class UnsentWork:
+    """The signed-in user's list. Add to `keyring` the keys that their earlier passphrases open."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._name = session.person.name
+        self._discarded: set[int | str] = set()  # Without a quorum, the ledger still lists these.
+        self._warned: set[int | str] = set()
+        self._is_blob_lost: dict[tuple[int, bytes], bool] = {}  # by epoch and manifest hash
+        self.keyring: list[PersonKeys] = []
+
+    async def load(self) -> list[UnsentItem]:
+        """Return all items, lost changes first. A source that fails is listed as an item of its own."""
+        return await self._collect(
+            self._lost_changes(),
+            self._held_changes(),
+            self._lost_submissions(),
+            self._missing_files(),
+            self._rejections(),
+            self._locked_work(),
+            self._damage(),
+        )
+
+    async def load_warning(self) -> str:
+        """Return a warning, once, about the losses of a restore that have no notice of their own, or ""."""
+        items = await self._collect(self._damage(), self._lost_submissions(), self._missing_files())
+        new = [item for item in items if not (item.is_error or item.is_replaced or item.key in self._warned)]
+        self._warned.update(item.key for item in new)
+        names = dict.fromkeys(item.what for item in new)
+        text = _("Work was lost when the school was restored: {names}. Choose Unsent work in Settings.")
+        return text.format(names=summarize_names(list(names))) if names else ""
+
+    async def discard(self, items: Sequence[UnsentItem]) -> None:
+        """Discard items. Changes and notices go from every computer, and the others only from this list.
+
+        Raises:
+            ClientError: There is no quorum, or the user may not decide on an item.
+        """
+        session = self._session
+        if lost := [item.change for item in items if item.change and not item.is_held]:
+            await restorer.discard_changes(session, lost)
+        held = [item.change for item in items if isinstance(item.change, HeldChange)]
+        await held_changes.discard_held_changes(session, held)
+        for item in items:
+            if item.notice is not None:
+                is_own = item.notice.row.author == session.person.number
+                discard = rejections.clear_notice if is_own else rejections.dismiss_submission
+                await discard(session, item.notice.row.rejection)
+            elif item.change is None:
+                await session.local_autosaves.save(f"{_DISCARDED_PREFIX}{item.key}", _Discarded())
+            self._discarded.add(item.key)
+
+    async def _collect(self, *sources: AsyncIterator[UnsentItem]) -> list[UnsentItem]:
+        items: dict[int | str, UnsentItem] = {}
+        for source in sources:
+            try:
+                async for item in source:
+                    items.setdefault(item.key, item)
+            except SignedOutError:
+                raise
+            except ClientError as error:
+                what = _("Part of this list could not be loaded")
+                why = f"{error.message} {error.hint}"
+                items[why] = UnsentItem(why, "", what, 0, _("Error"), why, is_error=True)
+        marks = await self._session.local_autosaves.names(_DISCARDED_PREFIX) if items else []
+        return [
+            item
+            for key, item in items.items()
+            if key not in self._discarded and (item.notice or f"{_DISCARDED_PREFIX}{key}" not in marks)
+        ]
+
+    async def _lost_changes(self) -> AsyncIterator[UnsentItem]:
+        why = _(
+            "The school was restored without this change. If you send it again, others will see what you "
+            "had sent or published."
+        )
+        for change in (await load_lost_changes(self._session)).own:
+            yield _describe_change(change, self._name, _("Lost"), why)
+
+    async def _held_changes(self) -> AsyncIterator[UnsentItem]:
+        for change in await held_changes.load_held_changes(self._session):
+            why = change.comparison.note
+            status = _("Files missing") if why else _("Held")
+            if change.is_outdated:
+                status = _("Changed since")
+                why += " " + _("Another version has been saved since. Accepting this change replaces it.")
+            yield _describe_change(change, change.row.author_name, status, why.strip())
+
+    async def _lost_submissions(self) -> AsyncIterator[UnsentItem]:
+        being_resent = await self._session.uncommitted_ids()
+        unverifiable = {each.raw for each in await abandoned.list_unverifiable(self._session)}
+        for submission in await abandoned.list_abandoned(self._session):
+            envelope = Envelope.parse(submission.envelope)
+            key = derive_record_id(envelope.author, envelope.client_session, envelope.seq)
+            if key in being_resent and envelope.raw not in unverifiable:
+                continue
+            command = decode(Submission, envelope.body)
+            why = _("The school was restored without this submission.")
+            item = UnsentItem(key, self._name, submission.title, command.queued_at, _("Lost"), why)
+            if await has_submitted_since(self._session, command.assignment, command.queued_at):
+                item.is_replaced = True
+                item.status = _("Submitted again")
+            elif command.attempt is None:
+                item.why += " " + _("Save a copy, check the files and submit them again.")
+            else:
+                item.why += " " + _("Ask your instructor for another attempt.")
+            await self._add_files(item, envelope, submission.course)
+            yield item
+
+    async def _add_files(self, item: UnsentItem, envelope: Envelope, course_id: int) -> None:
+        command = decode(Submission, envelope.body)
+        if command.attempt is not None or command.collected_from:
+            return
+        await self._session.wait_for_keys()
+        unlocked = abandoned.unlock_submission([self._session.keys, *self.keyring], envelope, course_id)
+        if unlocked is None:
+            item.is_locked = True
+            item.status = _("Locked")
+            item.why += " " + _("Its files need the passphrase that you had at the time.")
+            return
+        key, details = unlocked
+
+        async def open_files() -> StoredFiles:
+            files = await read_file_list(self._session, command, key, details)
+            return StoredFiles(self._session.link, command.manifest, key, files)
+
+        item.open_files = open_files
+
+    async def _missing_files(self) -> AsyncIterator[UnsentItem]:
+        """Yield the current submissions that were restored without their files."""
+        session = self._session
+        epoch = (await session.query(list_epochs))[-1]
+        if epoch.epoch == 1:
+            return
+        why = _(
+            "Your submission is recorded, but its files were lost. Keep your own copy and tell your "
+            "instructor. To send the same files again, unsubmit it first."
+        )
+        rows = await session.query(list_student_submissions, session.person.number, (), scope=CURRENT_COURSES)
+        for row in rows:
+            counts = row.is_current and row.withdrawn is None and row.manifest != ERASED_HASH
+            if not counts or row.position > epoch.position:
+                continue
+            blob = (epoch.epoch, row.manifest)
+            if blob not in self._is_blob_lost:
+                self._is_blob_lost[blob] = await session.link.call(IsBlobLost(row.manifest))
+            if self._is_blob_lost[blob]:
+                yield UnsentItem(
+                    row.submission, self._name, row.title, row.timestamp, _("Files missing"), why
+                )
+
+    async def _rejections(self) -> AsyncIterator[UnsentItem]:
+        session = self._session
+        for notice in await rejections.load_author_notices(session):
+            row = notice.row
+            item = _describe_notice(notice)
+            texts = await load_rejected_texts(session, notice.rows)
+            item.text = "\n\n".join(f"{each.heading}\n{each.text}" for each in texts)
+            if row.kind == Submission.KIND and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
+                with suppress(InvalidDataError, NodeRequestError):  # It is erased, or not on this computer.
+                    raw = await session.link.call(GetCommand(row.position))
+                    await self._add_files(item, Envelope.parse(raw or b""), row.course)
+            yield item
+        for notice in await rejections.load_staff_notices(session):
+            yield _describe_notice(notice)
+        for queued in await rejections.list_unrecorded_rejections(session):
+            key = derive_record_id(*queued.key)
+            why = outcome_message(queued.code or 0)
+            yield UnsentItem(key, self._name, queued.label, queued.queued_ms, _("Rejected"), why)
+
+    async def _locked_work(self) -> AsyncIterator[UnsentItem]:
+        why = _(
+            "This needs the passphrase that you had at the time. Unfinished uploads, workspaces and text "
+            "that you have since typed again stay locked."
+        )
+        autosaves = await self._session.local_autosaves.list_locked()
+        files = await asyncio.to_thread(working_copies.list_locked, self._session)
+        for what, saved_at in ((_("Autosaved work"), autosaves), (_("Edited files"), files)):
+            for name, when in saved_at.items():
+                yield UnsentItem(f"{name}/{when}", self._name, what, when, _("Locked"), why, is_locked=True)
+
+    async def _damage(self) -> AsyncIterator[UnsentItem]:
+        person = self._session.person
+        why = _(
+            "Part of this computer's records from before the school was restored cannot be read "
+            "(folder {folder}). Check that the work from that time is there, and redo it if it is not."
+        )
+        for damage in await self._session.link.call(ListArchiveDamage()):
+            if damage.author in (0, person.number) or person.role is Role.ADMINISTRATOR:
+                authors = await self._session.query(get_person_keys, damage.author)
+                yield UnsentItem(
+                    key=f"{damage.folder}/{damage.author}",
+                    who=authors[0].name if authors else "",
+                    what=_("Unreadable work"),
+                    when=damage.timestamp,
+                    status=_("Damaged"),
+                    why=why.format(folder=damage.folder),
+                )
+
+
+def _describe_change(change: LostChange, who: str, status: str, why: str) -> UnsentItem:
+    if change.manual_reason:
+        status = _("Redo manually")
+        why = change.manual_reason
+    key = change.command_id.reference
+    return UnsentItem(key, who, change.summary, change.details.timestamp, status, why, change=change)
+
+
+def _describe_notice(notice: RejectionNotice) -> UnsentItem:
+    row = notice.row
+    return UnsentItem(
+        row.rejection,
+        row.author_name,
+        notice.heading,
+        row.timestamp,
+        _("Rejected"),
+        notice.text,
+        notice=notice,
+    )
+
+
+async def save_copies(
+    items: Sequence[UnsentItem], folder: Path, describe: Callable[[UnsentItem], str]
+) -> None:
+    """Save each submission's files in a new subfolder, and what `describe` says of other items as text.
+
+    Raises:
+        ClientError: Some are locked, or could not be read or written. The others have been saved.
+    """
+    errors: dict[str, ClientError] = {}
+    for item in items:
+        try:
+            if item.is_locked:
+                raise CannotDecryptError(_("Enter the passphrase that you had at the time."))
+            if item.open_files is not None:
+                await save_all(await item.open_files(), folder / portable_name(item.what))
+            else:
+                path = folder / portable_name(item.what, suffix=".txt", max_bytes=100)
+                path = await asyncio.to_thread(working_copies.unique_path, path)
+                await asyncio.to_thread(write_file, path, describe(item).encode())
+        except ClientError as error:
+            errors.setdefault(item.what, error)
+    if errors:
+        first = next(iter(errors.values()))
+        # An archive also lists work that was submitted elsewhere, whose files this computer never had.
+        hint = (
+            _("Try the computer that you were using.") if isinstance(first, NodeRequestError) else first.hint
+        )
+        text = _("Not saved: {names}. {reason}").format(names=", ".join(errors), reason=first.message)
+        raise ClientError(text, hint=hint) from first
