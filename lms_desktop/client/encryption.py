@@ -30,7 +30,7 @@ from lms_desktop.client.errors import (
     UpdateRequiredError,
 )
 from lms_desktop.client.key_chain import open_key_chain
-from lms_desktop.client.link import Link
+from lms_desktop.client.link import Link, with_edits_of
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
@@ -64,6 +64,7 @@ from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Timestamp, derive_record_id
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.trust import item_encryption
 from lms_desktop.trust.devices import StaffPins
 from lms_desktop.trust.item_encryption import (
@@ -674,10 +675,11 @@ class Decryptor:
         self, override_ids: Sequence[int], *, as_student: bool
     ) -> list[tuple[OverrideRow, OverrideContent]]:
         """Return the overrides that the user can decrypt, with their contents. Results are cached."""
-        uncached = tuple(override_id for override_id in override_ids if override_id not in self._overrides)
+        uncached = tuple(override_id for override_id in override_ids if not self._is_cached(override_id))
         rows: list[OverrideRow] = []
         for start in range(0, len(uncached), MAX_LIST_ITEMS):
-            rows += await self._link.query(list_overrides, uncached[start : start + MAX_LIST_ITEMS])
+            with with_edits_of(self._person):
+                rows += await self._link.query(list_overrides, uncached[start : start + MAX_LIST_ITEMS])
         groups = {}
         if not as_student:
             groups = {
@@ -707,6 +709,11 @@ class Decryptor:
         return [
             cached for override_id in override_ids if (cached := self._overrides.get(override_id)) is not None
         ]
+
+    def _is_cached(self, override_id: int) -> bool:
+        """A tentative override is always read again, because its position changes when it commits."""
+        cached = self._overrides.get(override_id)
+        return override_id in self._overrides and not (cached and is_tentative(cached[0].position))
 
     async def _assisted_group_keys(self, course: int) -> list[EncryptionKey]:
         """Return all key generations of the groups in which the user is a teaching assistant."""

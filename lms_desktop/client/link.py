@@ -3,9 +3,11 @@
 import contextlib
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any
+from functools import wraps
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -41,6 +43,45 @@ MAX_QUERY_ATTEMPTS = 5
 HELLO = Hello(__version__, *PROTOCOLS)
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+_author: ContextVar[int | None] = ContextVar("author", default=None)
+_is_committed_only = ContextVar("is_committed_only", default=False)
+
+
+@contextlib.contextmanager
+def _setting(variable: ContextVar[T], value: T) -> Iterator[None]:
+    token = variable.set(value)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ValueError):  # An abandoned task is collected in another context.
+            variable.reset(token)
+
+
+def with_edits_of(author: int) -> contextlib.AbstractContextManager[None]:
+    """Make the block's queries include a person's edits that wait in the outbox. See `Session.query`."""
+    return _setting(_author, author)
+
+
+def committed_only() -> contextlib.AbstractContextManager[None]:
+    """Make the queries of the block, and of the tasks that it starts, leave out all waiting edits.
+
+    Use it for whatever is signed, verified or destroyed on the strength of the result.
+    """
+    return _setting(_is_committed_only, True)
+
+
+def reads_committed(function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Decorate a coroutine function to run under `committed_only`."""
+
+    @wraps(function)
+    async def run(*args: P.args, **kwargs: P.kwargs) -> T:
+        with committed_only():
+            return await function(*args, **kwargs)
+
+    return run
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,10 +139,11 @@ class Link(ABC):
         """
         name = query.__name__
         arguments = msgspec.Raw(QUERIES[name].encode_arguments(*args, **kwargs))
+        author = None if _is_committed_only.get() else _author.get()
         for _attempt in range(MAX_QUERY_ATTEMPTS):  # a restart or an erasure invalidates the cursor
             rows: list[R] = []
             page: local.RowsPage | None
-            page = await self.call(RunQuery(name, arguments))
+            page = await self.call(RunQuery(name, arguments, author))
             while page is not None:
                 try:
                     rows += page.decode_rows(QUERIES[name].row)

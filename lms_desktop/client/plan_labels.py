@@ -127,6 +127,10 @@ class PlanLabels:
 
     def badges(self, item: PlanItem) -> list[tuple[str, str]]:
         """Return the (text, tone) of an item's status labels, the most important first."""
+        waiting = [(_("Waiting to sync"), "warning")] if item.is_waiting else []
+        return waiting + self._state_badges(item)
+
+    def _state_badges(self, item: PlanItem) -> list[tuple[str, str]]:
         if item.archived:
             return [(_("Archived"), "")]
         if item.scheduled_at is not None:

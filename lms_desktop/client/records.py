@@ -26,7 +26,7 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
 from lms_desktop.school.courses.courses import list_groups, list_key_generations
-from lms_desktop.school.courses.drafts import DraftContent, DraftSave, list_drafts
+from lms_desktop.school.courses.drafts import DraftContent, list_drafts
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
@@ -49,7 +49,7 @@ from lms_desktop.school.records import (
     list_records,
     record_label,
 )
-from lms_desktop.school.schema import AttachedBlob, derive_record_id
+from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.trust.embargo import embargo_id, embargo_secret, wrap_embargoed_key
 from lms_desktop.trust.item_encryption import generate_item_key
 
@@ -239,13 +239,8 @@ async def _autosave_secret(session: Session, course: int, stable_id: int) -> byt
     """
     if not stable_id:
         return None
-    queued = {derive_record_id(*item.key) for item in await session.pending() if item.kind == DraftSave.KIND}
     rows = [row for row in await session.query(list_drafts, course) if row.stable_id == stable_id]
     if not rows:
-        if stable_id in queued and not await session.query(get_stable_id, course, stable_id):
-            raise CannotDecryptError(
-                _("This draft has not synced yet."), hint=_("Try again when syncing has finished.")
-            )
         return None
     (draft,) = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
     if isinstance(draft, CannotDecryptError):

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import (
     SignInError,
 )
 from lms_desktop.client.key_unlock import unwrap_keys
-from lms_desktop.client.link import ConnectionChanged, Event, Link
+from lms_desktop.client.link import ConnectionChanged, Event, Link, with_edits_of
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock, is_pin
 from lms_desktop.i18n import _, set_regional_separators
@@ -64,6 +64,7 @@ from lms_desktop.wire import encode, required_version
 T = TypeVar("T")
 
 _POLL_INTERVAL_S = 2.0
+_USUAL_COMMIT_S = 0.2
 
 
 @dataclass(frozen=True, slots=True)
@@ -405,10 +406,15 @@ class Session:
     # Reads
 
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
-        """Run a query registered in `school.queries` against the local ledger."""
+        """Run a query registered in `school.queries` against the local ledger.
+
+        The rows include the user's own edits that wait in this computer's outbox (`school.tentative`),
+        except under `committed_only`.
+        """
         if self._is_access_check_due:
             await self.check_access()
-        rows = await self.link.query(query, *args, **kwargs)
+        with with_edits_of(self.person.number):
+            rows = await self.link.query(query, *args, **kwargs)
         self.course_locales.update((row.course, row.locale) for row in rows if isinstance(row, CourseRow))
         return rows
 
@@ -576,7 +582,7 @@ class Session:
     ) -> OutboxItem:
         """Wait up to `wait_s` for an item to commit and return its state.
 
-        Gives up early without a quorum.
+        Gives up early without a leader, and sooner still if too few computers are on to elect one.
 
         Raises:
             CommandRejectedError: The state machine rejected the command.
@@ -584,6 +590,10 @@ class Session:
         quorum_s = self.link.timeouts.quorum_s
         if wait_s is None:
             wait_s = self.link.timeouts.commit_s
+        if min(wait_s, quorum_s) > _USUAL_COMMIT_S:
+            item = await self.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=_USUAL_COMMIT_S)
+            if not item.state.is_settled and (await self.status()).has_too_few_voters:
+                return item
         item = await self.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=min(wait_s, quorum_s))
         if not item.state.is_settled and wait_s > quorum_s and (await self.status()).quorum:
             item = await self.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=wait_s - quorum_s)
@@ -655,16 +665,13 @@ class Session:
             if item.state in (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED) and not item.finished
         )
 
-    async def uncommitted_ids(self, *, ordered: bool = False) -> frozenset[int]:
+    async def uncommitted_ids(self) -> frozenset[int]:
         """Return the record IDs of the user's commands that are still waiting to commit.
 
-        Args:
-            ordered: Only those that are certain to commit before the next `send`.
+        Use it to say what is waiting. There is nothing to merge, because `query` includes waiting edits.
         """
         return frozenset(
-            derive_record_id(*item.key)
-            for item in await self.outbox()
-            if not item.state.is_settled and (not ordered or item.client_session == self._client_session)
+            derive_record_id(*item.key) for item in await self.outbox() if not item.state.is_settled
         )
 
     async def outbox(self) -> tuple[OutboxItem, ...]:

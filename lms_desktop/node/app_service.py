@@ -33,6 +33,7 @@ from lms_desktop.node.query_service import QueryService
 from lms_desktop.node.receipts.claimer import ReceiptClaimer
 from lms_desktop.node.receipts.service import ReceiptService
 from lms_desktop.node.scheduled_publisher import ScheduledPublisher
+from lms_desktop.node.tentative_reads import TentativeReads
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.tutoring.service import TutorService
@@ -121,7 +122,8 @@ class AppService:
         self._device_use = DeviceUseService(me.folder, host, server)
         self.automatic_eraser = AutomaticEraser(me, host, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
-        self._queries = QueryService(host)
+        self._tentative = TentativeReads(host, outbox, self._dispatcher.order, server.publish)
+        self._queries = QueryService(host, self._tentative)
         self.latest_values = LatestValueService(me, host, server, store, swarm, policy.referenced)
         self._register_handlers(server)
         host.on_applied(self._on_applied)
@@ -130,7 +132,11 @@ class AppService:
         """Start all components, resuming work from the previous boot."""
         self._orphans.start()
         self._replicator.start(
-            lambda item: self._orphans.blocks(item) or self._receipt_claimer.blocks(item.envelope)
+            lambda item: (
+                self._orphans.blocks(item)
+                or self._receipt_claimer.blocks(item.envelope)
+                or self._dispatcher.order.blocks(item)
+            )
         )
         self._dispatcher.start()
         self._dispatcher.resume()
@@ -145,6 +151,7 @@ class AppService:
 
     async def close(self) -> None:
         """Stop all components. Pending work resumes at the next boot."""
+        self._tentative.close()
         await self._queries.close()
         await self._waits.close()
         await self._sweeper.close()
@@ -334,6 +341,7 @@ class AppService:
 
     def _publish_item(self, item: Item) -> None:
         self._server.publish(local.ItemChanged(item.as_record()))
+        self._tentative.on_item_changed(item)
 
     def _on_applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
         scopes = set()

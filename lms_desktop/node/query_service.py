@@ -1,7 +1,8 @@
 """Runs apps' queries on a read-only connection in a worker thread, so that they cannot stall Raft.
 
 The host applies entries in a transaction that stays open. A query waits for its commit, so it sees
-everything that the node had applied when the request arrived (read-your-writes).
+everything that the node had applied when the request arrived (read-your-writes). If its user has edits in
+the outbox, `tentative_reads` runs it instead.
 
 A query runs once, in one read transaction. Further pages are served from memory through a cursor. They are
 therefore consistent, and a slow app holds no lock that would keep erased data in the write-ahead log.
@@ -18,6 +19,7 @@ from msgspec import Raw
 from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.tentative_reads import TentativeReads
 from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.queries import QUERIES, Query, Row
@@ -38,7 +40,8 @@ class _QueryCursor(NamedTuple):
 class QueryService:
     """Serves `RunQuery`, one at a time, and `FetchRows`. Close it before the host's storage."""
 
-    def __init__(self, host: RaftHost) -> None:
+    def __init__(self, host: RaftHost, tentative: TentativeReads) -> None:
+        self._tentative = tentative
         self._host = host
         self._page_bytes = PAGE_BYTES
         self._db: sqlite3.Connection | None = None
@@ -63,6 +66,10 @@ class QueryService:
                 translatable("Unknown query “{name}”", name=request.name),
                 hint=translatable("Restart LMS Desktop. If the problem persists, update it."),
             )
+        if request.author is not None:
+            rows = await self._tentative.read(request.author, query, bytes(request.arguments))
+            if rows is not None:
+                return self._next_page(self._host.ledger.applied, _paginate(rows, self._page_bytes))
         while not self._closed:
             purge_count = self._purge_count
             await self._host.commit_for_reader()

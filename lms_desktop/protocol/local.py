@@ -275,6 +275,11 @@ class NodeStatus(Extensible):
         return self.guest and not self.quorum
 
     @property
+    def has_too_few_voters(self) -> bool:
+        """Whether nothing can commit until another computer is turned on or reconnected."""
+        return self.quorum_shortfall is not None and self.quorum_shortfall.count > 0
+
+    @property
     def offline_message(self) -> str:
         """The translated explanation of why writes cannot sync, or "" if they can."""
         if self.is_removed:
@@ -483,10 +488,15 @@ class RowsPage(Extensible):
 
 
 class RunQuery(Request[RowsPage]):
-    """Run a named `school` query with an array of `arguments`, and return its first page."""
+    """Run a named `school` query with an array of `arguments`, and return its first page.
+
+    Attributes:
+        author: Also apply this person's edits that wait in the outbox. Nil reads only committed data.
+    """
 
     name: Annotated[str, Meta(max_length=100)]
     arguments: msgspec.Raw
+    author: int | None = None
 
 
 class FetchRows(Request[RowsPage | None]):

@@ -7,8 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
-from lms_desktop.client.attendance.register import LessonSaveLock, QueuedLessonChange, Register, queued_prefix
-from lms_desktop.client.queued_edits import list_queued_edits, remember_edit
+from lms_desktop.client.attendance.register import LessonSaveLock, Register
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, Mark, StudentMark
@@ -86,7 +85,6 @@ async def load_unsaved_sheets(session: Session, register: Register) -> dict[Less
     """Return the course's marks on this computer that were never saved, or whose save was rejected."""
     course = register.course
     async with session.feature_state(LessonSaveLock):
-        await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)  # Deletes settled ones.
         await _settle_sent_sheets(session, course)
         kept = await session.local_autosaves.load_all(_autosave_prefix(course), MarkSheet)
     return {sheet.key: sheet.without_erased(register) for sheet in kept.values() if sheet.sent is None}
@@ -127,33 +125,20 @@ async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> 
     marks = tuple(StudentMark(student, changes.get(student)) for student in students)
     change = LessonChange(LessonAction.MARK, sheet.seen, marks, sheet.log_time, sheet.erasure_stamp)
     async with session.feature_state(LessonSaveLock):
-        sent = await _enqueue(session, course, sheet.key, change)
+        sent = await save_record(session, change, course=course, slot=sheet.key.slot, wait_s=0)
         autosave_sheet(session, course, replace(sheet, sent=sent.record_id))
         discard_sheet(session, course, sheet)
-    return await _await_outcome(session, sent)
+    item = await session.wait_for_outcome(sent.item, record_label(LessonChange.TYPE))
+    return WriteResult(item, sent.record_id)
 
 
 async def delete_lesson(session: Session, *, course: int, lesson: Lesson) -> WriteResult:
     """Delete a lesson. It stays if a colleague marks it concurrently. Raises like `save_marks`."""
-    async with session.feature_state(LessonSaveLock):
-        sent = await _enqueue(session, course, lesson.key, LessonChange(LessonAction.DELETE, lesson.versions))
-    return await _await_outcome(session, sent)
+    change = LessonChange(LessonAction.DELETE, lesson.versions)
+    return await save_record(session, change, course=course, slot=lesson.key.slot)
 
 
 async def undo_deletion(session: Session, *, course: int, key: LessonKey, deletion: int) -> WriteResult:
     """Restore a lesson, given the record ID that `delete_lesson` returned. Raises like `save_marks`."""
-    async with session.feature_state(LessonSaveLock):
-        sent = await _enqueue(session, course, key, LessonChange(LessonAction.UNDO_DELETE, (deletion,)))
-    return await _await_outcome(session, sent)
-
-
-async def _enqueue(session: Session, course: int, key: LessonKey, change: LessonChange) -> WriteResult:
-    sent = await save_record(session, change, course=course, slot=key.slot, wait_s=0)
-    queued = QueuedLessonChange(sent.record_id, key.slot, change)
-    await remember_edit(session, f"{queued_prefix(course)}{sent.record_id}", sent, queued)
-    return sent
-
-
-async def _await_outcome(session: Session, sent: WriteResult) -> WriteResult:
-    item = await session.wait_for_outcome(sent.item, record_label(LessonChange.TYPE))
-    return WriteResult(item, sent.record_id)
+    change = LessonChange(LessonAction.UNDO_DELETE, (deletion,))
+    return await save_record(session, change, course=course, slot=key.slot)

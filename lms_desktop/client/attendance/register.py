@@ -12,7 +12,6 @@ from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson, LessonSave, merge_saves
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.queued_edits import list_queued_edits
 from lms_desktop.client.records import decrypt_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
@@ -29,9 +28,9 @@ from lms_desktop.school.attendance.attendance import (
 from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
 from lms_desktop.school.courses.courses import CourseRow, get_course
 from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.records import RecordRow
 from lms_desktop.school.report_cards.term_reports import AttendanceCounts
-from lms_desktop.school.schema import Number
-from lms_desktop.wire import Record
+from lms_desktop.school.tentative import is_tentative
 
 RECENT_LESSONS: Final = 10
 COUNTED_MARKS: Final = (Mark.PRESENT, Mark.LATE, Mark.ABSENT, Mark.EXCUSED, None)
@@ -219,19 +218,6 @@ def _summarise(attendee: Attendee, lessons: Sequence[Lesson]) -> AttendanceSumma
     )
 
 
-class QueuedLessonChange(Record):
-    """A save that waits in the outbox, and the ID of the version that it creates."""
-
-    item: Number
-    slot: Number
-    change: LessonChange
-
-
-def queued_prefix(course: int) -> str:
-    """Return the name prefix under which a course's `QueuedLessonChange` records are kept locally."""
-    return f"attendance/{course}/"
-
-
 async def load_taught_course(session: Session, course: int) -> CourseRow:
     """Return a course. Raises `CannotDecryptError` unless the user is one of its instructors."""
     rows = await session.query(get_course, course, session.person.number)
@@ -332,24 +318,14 @@ async def _load_lessons(
 async def _load_saves(
     session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow], as_of: int | None
 ) -> dict[int, list[LessonSave]]:
-    # The outbox is read first, so that a save that commits meanwhile is not missed.
-    queued = []
     async with session.feature_state(LessonSaveLock):
-        if await session.uncommitted_ids():  # Listing opens every local autosave.
-            queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
-    rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []
+        rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []
     saves = defaultdict(list)
     for row, change in zip(rows, await decrypt_records(session, rows, LessonChange), strict=True):
         if isinstance(change, CannotDecryptError):
             raise change
         if as_of is None or row.timestamp <= as_of or _began_before(change, as_of):
-            saves[row.slot].append(_to_save(row.item, row.author_name, change, erased))
-    committed = {row.item for row in rows}
-    for edit in queued:
-        is_in_time = as_of is None or _began_before(edit.change, as_of)
-        if edit.slot in slots and edit.item not in committed and is_in_time:
-            save = _to_save(edit.item, session.person.name, edit.change, erased, is_pending=True)
-            saves[edit.slot].append(save)
+            saves[row.slot].append(_to_save(row, change, erased))
     return saves
 
 
@@ -357,19 +333,14 @@ def _began_before(change: LessonChange, time_ms: int) -> bool:
     return change.action is LessonAction.MARK and change.log_time < time_ms
 
 
-def _to_save(
-    item: int,
-    author_name: str,
-    change: LessonChange,
-    erased: Mapping[int, LastErasureRow],
-    *,
-    is_pending: bool = False,
-) -> LessonSave:
+def _to_save(row: RecordRow, change: LessonChange, erased: Mapping[int, LastErasureRow]) -> LessonSave:
     marks = {entry.student: entry.mark for entry in change.marks if entry.mark is not None}
     for student, erasure in erased.items():
         if erasure.covers(change.log_time, change.erasure_stamp):
             marks.pop(student, None)
-    return LessonSave(item, author_name, change.action, frozenset(change.seen), marks, is_pending)
+    return LessonSave(
+        row.item, row.author_name, change.action, frozenset(change.seen), marks, is_tentative(row.position)
+    )
 
 
 def to_attendees(rows: Sequence[AttendeeRow], zone: str) -> list[Attendee]:

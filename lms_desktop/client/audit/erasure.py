@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
@@ -83,6 +84,7 @@ def combine_content(contents: Sequence[PersonalContent]) -> PersonalContent:
     )
 
 
+@reads_committed
 async def find_personal_content(session: Session, *, person: int) -> PersonalContent:
     """Return the log entries relating to a person that can still be erased."""
     rows = await session.query(list_erasable_entries, person)
@@ -104,6 +106,7 @@ def erased_name(person: int) -> str:
     return _("Former member {number}").format(number=person)
 
 
+@reads_committed
 async def erase(
     session: Session,
     *,

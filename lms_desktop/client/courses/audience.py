@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
-from lms_desktop.client.courses.extensions import find_queued_override, send_overrides
+from lms_desktop.client.courses.extensions import send_overrides
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import InvalidInputError
@@ -76,9 +76,6 @@ async def load_audience(session: Session, course: int, assignment: int, *, selec
         for (item, student), override in (await load_overrides(session)).effective.items()
         if item == assignment
     }
-    for row in students if await session.uncommitted_ids() else ():
-        if queued := await find_queued_override(session, assignment, row.person):
-            overrides[row.person] = queued[1]
     return Audience(course, assignment, selected_only, students, overrides)
 
 

@@ -22,7 +22,7 @@ from lms_desktop.client.courses.drafts import (
 )
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
-from lms_desktop.client.courses.versions import content_to_edit, get_stored_files, list_revisions, send_edit
+from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
@@ -327,12 +327,6 @@ async def list_students(session: Session, *, course: int, enrolled: bool = False
         for row in await session.query(list_people)
         if row.role == Role.STUDENT and row.active and (row.person in members) == enrolled
     ]
-
-
-async def get_material_to_edit(session: Session, material: int) -> MaterialRow:
-    """Like `get_material`, with the content of the user's last edit if that still waits in the outbox."""
-    row = await get_material(session, material)
-    return replace(row, content=await content_to_edit(session, material, row.content))
 
 
 async def edit_material(

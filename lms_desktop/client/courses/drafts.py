@@ -28,7 +28,6 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
-from lms_desktop.client.queued_edits import find_queued_edit, list_queued_edits, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
@@ -196,10 +195,7 @@ async def publish(
         command = replace(command, plan_id=await reserve(session, course, place))
     if draft is not None and draft.is_quiz:
         command = replace(command, quiz=draft.payload.quiz)
-    sent = await session.send(command, label=label)
-    if draft is not None:
-        await _remember_waiting_edit(session, draft.number, sent, content)
-    return sent
+    return await session.send(command, label=label)
 
 
 async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
@@ -207,20 +203,6 @@ async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
     if draft.files is not None:
         key = draft.payload.file_key(draft.row.course)
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
-
-
-async def _remember_waiting_edit(session: Session, draft: int, sent: WriteResult, content: Content) -> None:
-    if sent.is_pending:
-        prefix = f"draft/{type(content).__name__}/"
-        await list_queued_edits(session, prefix, type(content))  # forgets those that have synced
-        await remember_edit(session, f"{prefix}{draft}", sent, content)
-
-
-async def find_waiting_edit(session: Session, draft: Draft[C]) -> C | None:
-    """Return the content with which the user has replaced or published a draft, if that has yet to sync."""
-    kind = type(draft.content)
-    queued = await find_queued_edit(session, f"draft/{kind.__name__}/{draft.number}", kind)
-    return None if queued is None else queued[1]
 
 
 async def save_draft(  # noqa: PLR0913
@@ -436,10 +418,7 @@ async def _send_draft(
     if replaces is not None:
         await _require_no_activity(session, envelope)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
-    sent = WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
-    if replaces is not None:
-        await _remember_waiting_edit(session, replaces, sent, content)
-    return sent
+    return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
 
 
 async def _require_no_activity(session: Session, envelope: Envelope) -> None:

@@ -16,7 +16,6 @@ from lms_desktop.client.encryption import (
     encrypt_item,
 )
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses import assignments
@@ -31,17 +30,6 @@ from lms_desktop.school.submissions.submissions import SubmissionAccept
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
-
-
-async def find_queued_override(
-    session: Session, assignment: int, student: int
-) -> tuple[int, OverrideContent] | None:
-    """Return the ID and content of the user's latest override for a student, if it has not committed yet."""
-    return await find_queued_edit(session, _queued_name(assignment, student), OverrideContent)
-
-
-def _queued_name(assignment: int, student: int) -> str:
-    return f"override/{assignment}/{student}"
 
 
 def extendable_date(content: Assignment) -> int | None:
@@ -168,38 +156,30 @@ async def send_overrides(
 ) -> BatchResult:
     """Change students' overrides: their extension, exemption or request to resubmit for an assignment.
 
-    Each change is applied to the override that is waiting in the outbox, or else to the one in effect.
-
     Students whose override was concurrently changed by someone else are reported as rejected.
 
     Args:
         changes: New values of `OverrideContent` fields, by student.
         selected_only: Students who have no override yet are exempt.
     """
-    queued = {student: await find_queued_override(session, assignment, student) for student in changes}
     effective = (await load_overrides(session)).effective
-    contents = []
     writes = []
     for student, fields in changes.items():
         number = None
         content = OverrideContent(student, 0, None, b"", exempt=selected_only, unselected=selected_only)
-        if previous := queued[student]:
-            number, content = previous
-        elif override := effective.get((assignment, student)):
+        if override := effective.get((assignment, student)):
             number = override.row.override
             content = override.content
         (keys,) = await session.query(get_person_keys, student)
         trusted = await session.decryptor.release_recipient(course, student)
         recipient = None if trusted == DEFERRED_RECIPIENT else trusted
-        contents.append(_build_successor(replace(content, **fields), number, recipient))
+        successor = _build_successor(replace(content, **fields), number, recipient)
         writes.append(
             BatchWrite(
-                await build_override(session, course, assignment, contents[-1], recipient), label, keys.name
+                await build_override(session, course, assignment, successor, recipient), label, keys.name
             )
         )
     batch = await send_all(session, writes)
-    for content, sent in zip(contents, batch.sent, strict=True):
-        await remember_edit(session, _queued_name(assignment, content.student), sent, content)
     committed = {sent.record_id for sent in batch.sent if not sent.is_pending}
     conflicts = [
         override

@@ -36,6 +36,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE, Availability, effective_de
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import list_records
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.school.years import CourseScope
 
 AnyDraft = Draft[Any] | LoadedRecord[QuizDraft]
@@ -81,6 +82,12 @@ class PlanItem(NamedTuple):
     def record(self) -> int:
         """The ID of the published section, material or assignment, or 0 for a draft."""
         return 0 if self.row.summary is None else self.row.record
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the user has written or edited the item on this computer, and that has yet to sync."""
+        has_waiting_quiz = self.quiz_draft is not None and is_tentative(self.quiz_draft.row.position)
+        return has_waiting_quiz or is_tentative(self.row.position)
 
     @property
     def is_heading(self) -> bool:

@@ -6,7 +6,6 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, 
 from lms_desktop.assessment.scheme_merging import MissingCategoryError, merge_schemes
 from lms_desktop.client.courses.years import holidays_of, load_course_years
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -44,8 +43,7 @@ async def load_late_policy(session: Session, course: int) -> LatePolicy:
 
 async def store_scheme(session: Session, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a scheme in place of the version `replaces`."""
-    sent = await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
-    await remember_edit(session, f"scheme/{course}", sent, scheme)
+    await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
 
 
 async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> None:
@@ -86,8 +84,6 @@ async def load_latest_scheme(session: Session, course: int) -> tuple[int | None,
 
     The ID is None if the course still has the default scheme.
     """
-    if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
-        return queued
     record, default = await asyncio.gather(
         load_record(session, CourseScheme, course=course), load_default_scheme(session, course)
     )

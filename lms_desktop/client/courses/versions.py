@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import ContentErasedError, EditConflictError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_name
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
@@ -44,12 +43,6 @@ def merge_edit(base: C, edited: C, current: C) -> C:
     return replace(current, **changed)
 
 
-async def content_to_edit(session: Session, item_id: int, committed: C) -> C:
-    """Return what a form starts from: the user's last edit if it is still in the outbox, or `committed`."""
-    queued = await find_queued_edit(session, f"revision/{item_id}", type(committed))
-    return committed if queued is None else queued[1]
-
-
 async def send_edit(
     session: Session,
     build_command: Callable[[int, C], Command],
@@ -61,8 +54,7 @@ async def send_edit(
     """Save a new revision of an item, detecting concurrent edits.
 
     Users never conflict with themselves. If this session has already edited `base_revision`, the changed
-    fields are merged into that edit, whether or not it has been committed. After a restart, they are merged
-    into any edit that still waits in the outbox.
+    fields are merged into that edit, whether or not it has been committed.
 
     Args:
         build_command: Builds the edit command from the revision to replace and the new content.
@@ -72,11 +64,9 @@ async def send_edit(
     Raises:
         EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
     """
-    queued = await find_queued_edit(session, f"revision/{item_id}", type(content))
-    uncommitted = await session.uncommitted_ids()
     revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
-    replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))
-    if replaces not in uncommitted and replaces not in revisions:
+    replaces, newer = session.edits.get(base_revision, (base_revision, content))
+    if replaces not in revisions:
         replaces = base_revision
         newer = content
     if previous is not None:
@@ -88,7 +78,6 @@ async def send_edit(
         build_command(replaces, content), label=_("Changes to “{title}”").format(title=content.title)
     )
     session.edits[base_revision] = sent.record_id, content
-    await remember_edit(session, f"revision/{item_id}", sent, content)
     conflict = (await find_conflicts(session, (sent,))).get(sent.record_id)
     if conflict is not None:
         for row in await list_revisions(session, type(content), item_id):
@@ -99,10 +88,10 @@ async def send_edit(
 
 
 async def find_conflicts(session: Session, sent: Sequence[WriteResult]) -> dict[int, EditConflictRow]:
-    """Return those of the `sent` edits that committed but lost to a concurrent edit, by revision id."""
-    committed = {edit.record_id for edit in sent if not edit.is_pending}
-    rows = await session.query(list_edit_conflicts, session.person.number, 0) if committed else []
-    return {row.losing_revision: row for row in rows if row.losing_revision in committed}
+    """Return those of the `sent` edits that have lost to a concurrent edit, by revision id."""
+    revisions = {edit.record_id for edit in sent}
+    rows = await session.query(list_edit_conflicts, session.person.number, 0) if sent else []
+    return {row.losing_revision: row for row in rows if row.losing_revision in revisions}
 
 
 class MarkdownPageFiles(StoredFiles):

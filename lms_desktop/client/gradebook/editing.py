@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.concurrency import run_concurrently
-from lms_desktop.client.courses.extensions import find_queued_override, set_exemption
+from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.name_matching import PersonMatcher
@@ -232,8 +232,7 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
         raise InvalidInputError(_("This student is no longer in the course."))
     if row.other_grader_row is not None and row.grade != edit.before.record:
         raise _changed_by(row.other_grader_row.author_name)
-    queued = await find_queued_override(session, row.assignment, row.student)
-    if edit.mark.exempt != (queued[1].exempt if queued else row.exempt):
+    if edit.mark.exempt != row.exempt:
         batch = await set_exemption(
             session,
             assignment=row.assignment,

@@ -47,10 +47,9 @@ class _SentBatch(Record):
 
 
 class _SavedAnnotations(Record):
-    """What the ledger lacks: unsent edits, and batches that are still in the outbox."""
+    """The local autosave of the edits that have not been sent."""
 
     edits: tuple[AnnotationEdit, ...]
-    queued: tuple[_SentBatch, ...]
 
 
 def new_annotation_id() -> int:
@@ -68,7 +67,6 @@ class AnnotationStore:
         self._course = 0
         self._batches: dict[int, dict[int, _SentBatch]] = {}  # by student, then slot
         self._edits: dict[int, AnnotationEdit] = {}  # by annotation ID
-        self._queued: list[_SentBatch] = []
         self._own_slots: set[int] = set()
         self._sending = 0  # a slot to hide, because its edits still count as unsent
         self._to_compact: set[int] = set()  # students
@@ -104,9 +102,6 @@ class AnnotationStore:
         """
         await self._restore_input()
         async with self._read_lock:
-            if self._queued:
-                uncommitted = await self._session.uncommitted_ids()
-                self._queued = [batch for batch in self._queued if batch.item in uncommitted]
             records = await load_records(
                 self._session,
                 AnnotationBatch,
@@ -118,9 +113,7 @@ class AnnotationStore:
             batches = [
                 _SentBatch(student, record.row.slot, record.row.item, record.content) for record in records
             ]
-            self._batches[student] = {
-                batch.slot: batch for batch in batches + self._queued if batch.student == student
-            }
+            self._batches[student] = {batch.slot: batch for batch in batches}
         if self._compacted(student):
             self._to_compact.add(student)
         on_files = [record for record in records if not record.content.script_page]
@@ -177,11 +170,11 @@ class AnnotationStore:
         return script is not None and any(page.id == batch.script_page for page in script.content.pages)
 
     async def autosave(self) -> None:
-        """Schedule a local autosave of the annotations that have not committed. Raises `FileWriteError`."""
+        """Schedule a local autosave of the annotations that have not been sent. Raises `FileWriteError`."""
         autosaves = self._session.local_autosaves
         await self._restore_input()
-        saved = _SavedAnnotations(tuple(self._edits.values()), tuple(self._queued))
-        autosaves.save_soon(self._draft_name, saved if saved.edits or saved.queued else None)
+        saved = _SavedAnnotations(tuple(self._edits.values()))
+        autosaves.save_soon(self._draft_name, saved if saved.edits else None)
 
     async def send(self) -> None:
         """Send all edits, including any that a crash left on this computer.
@@ -242,7 +235,6 @@ class AnnotationStore:
         saved = await self._session.local_autosaves.load(self._draft_name, _SavedAnnotations)
         if saved is not None and not self._course:
             self._edits = {edit.annotation.id: edit for edit in saved.edits} | self._edits
-            self._queued = list(saved.queued)
         self._course = course
 
     async def _send_edits(self, student: int) -> None:
@@ -280,9 +272,7 @@ class AnnotationStore:
             parts=(content.script_page,) if content.script_page else (),
         )
         async with self._read_lock:  # a concurrent load may predate this write
-            batch = self._batches[student][slot] = _SentBatch(student, slot, sent.record_id, content)
-            if sent.is_pending:
-                self._queued = [*(other for other in self._queued if other.slot != slot), batch]
+            self._batches[student][slot] = _SentBatch(student, slot, sent.record_id, content)
 
 
 _stores: WeakValueDictionary[tuple[Session, int], AnnotationStore] = WeakValueDictionary()

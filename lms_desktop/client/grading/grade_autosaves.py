@@ -4,7 +4,7 @@ An autosave can linger after a crash or a loss of quorum. It records the grades 
 never hides one that was written later.
 """
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
@@ -83,18 +83,15 @@ async def load_grade_form(session: Session, *, assignment: int, student: int) ->
 
 
 async def load_grade_form_if_newer(
-    session: Session, *, assignment: int, student: int, grade: int | None, uncommitted: Set[int]
+    session: Session, *, assignment: int, student: int, grade: int | None
 ) -> SavedGradeForm | None:
     """Return the local autosave, unless the current grade was written after it.
 
     Args:
         grade: The ID of the student's current grade.
-        uncommitted: The IDs of records that are still in the outbox.
     """
     autosave = await load_grade_form(session, assignment=assignment, student=student)
-    if autosave and (
-        grade in (autosave.base_grade, autosave.last_sent_grade) or autosave.last_sent_grade in uncommitted
-    ):
+    if autosave and grade in (autosave.base_grade, autosave.last_sent_grade):
         return autosave
     return None
 

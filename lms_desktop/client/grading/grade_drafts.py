@@ -88,8 +88,6 @@ async def _save_if_changed(
         replaces = await find_grade_to_replace(session, assignment, row)
         content = await merge_stored_scores(session, row, content)
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
-        if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
-            is_same = last_sent not in await session.uncommitted_ids()
         is_other_work = row.choice_for(content) != row.saved_choice or row.is_script_changed_since_grading
         if not is_same or is_other_work or row.decryption_error:
             return await send_draft(session, row, content, replaces, autosaved)
@@ -122,7 +120,6 @@ async def update_grade_drafts(
             student: await load_grade_form(session, assignment=assignment, student=student)
             for student in await find_grade_forms(session, assignment, students)
         }
-        uncommitted = await session.uncommitted_ids()
         grading_list = await load_grading_list(
             session, assignment=assignment, previous=grading_list, students=students, former=students
         )
@@ -131,12 +128,10 @@ async def update_grade_drafts(
         writes = []
         for row, content in changed:
             _check_grade(grading_list.row, row, content)
-            last_sent = session.last_writes.get((GRADE, assignment, row.student))
-            replaces = last_sent if last_sent in uncommitted else row.grade
             if row.decryption_error:
                 await session.decryptor.require_current_app()
             graded = _with_graded_script(row) if _needs_script_check(row, content) else row
-            writes.append(_draft_write(graded, content, replaces, staff[row.student]))
+            writes.append(_draft_write(graded, content, row.grade, staff[row.student]))
         batch = await send_all(session, writes)
         for (row, content), sent in zip(changed, batch.sent, strict=True):
             if sent.item.state is ItemState.REJECTED:
@@ -376,9 +371,6 @@ async def find_grade_to_replace(session: Session, assignment: int, row: GradingR
     This is the grade in `row`, unless the user has since written a newer one. Naming an outdated grade
     creates a conflict, which should happen only between different graders.
     """
-    last_sent = session.last_writes.get((GRADE, assignment, row.student))
-    if last_sent is not None and last_sent in await session.uncommitted_ids(ordered=True):
-        return last_sent
     history = await session.query(list_grade_history, assignment, row.student)
     current = next((grade for grade in history if not grade.conflicting), None)
     if current is not None and current.author == session.person.number:
@@ -397,8 +389,8 @@ async def record_sent_grade(
     """Remember that a grade was sent, and update its local autosave.
 
     If the grader has typed more since `autosaved`, the autosave is left alone. Otherwise it is deleted if
-    the command has committed. While the command is pending, the autosave holds the sent grade, because the
-    ledger has nothing to display yet.
+    the command has committed. While the command is pending, the autosave holds the sent grade, in case it
+    is rejected.
     """
     current_draft = await load_grade_form(session, assignment=assignment, student=row.student)
     unchanged = _typed_part(current_draft) == _typed_part(autosaved)

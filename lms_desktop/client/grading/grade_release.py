@@ -120,7 +120,6 @@ async def preview_release(
 ) -> ReleasePreview:
     """Finish any rescoring, then report which drafts would be released now, and why the others would not."""
     lines = []
-    uncommitted = await session.uncommitted_ids()
     grading_list = await save_rescored_drafts(session, assignment=assignment, former=former)
     conflicts = {
         lost.student: _("conflict: {name} entered {points}").format(
@@ -135,8 +134,7 @@ async def preview_release(
         reason = _withhold_reason(row)
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
             reason = _("offline: work may have arrived")
-        is_unsynced = session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}
-        if is_unsynced:
+        if row.is_waiting:
             reason = _("has not synced yet")
         will_release = not reason
         if row.student in conflicts:
@@ -145,7 +143,7 @@ async def preview_release(
             reason = " · ".join(_script_warnings(row, has_strays=row.student in strays))
         elif will_release:
             reason = _release_warning(row)
-        lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts, is_unsynced))
+        lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts, row.is_waiting))
     return ReleasePreview(
         assignment,
         tuple(lines),

@@ -162,12 +162,7 @@ async def _superseded_autosave(
         return None  # The user's own latest edit is the committed one.
     key = {"assignment": current.assignment, "student": current.student}
     draft = await load_grade_form(session, **key)
-    uncommitted = await session.uncommitted_ids()
-    if (
-        draft is None
-        or await load_grade_form_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted)
-        is not None
-    ):
+    if draft is None or await load_grade_form_if_newer(session, **key, grade=current.grade) is not None:
         return None
     content = draft.content.at_scale((await get_assignment(session, current.assignment)).content.scale)
     is_sent = content in await decrypt_grades(session, own)

@@ -65,7 +65,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         submission: The ID of the version that counts, which is the one that a saved grade will refer to.
             The student may have submitted a newer one; see `current_version`.
         versions: The student's submissions, newest first.
-        saved_grade: The latest committed grade, draft or released, scored with the current rubric.
+        saved_grade: The latest saved grade, draft or released, scored with the current rubric.
         decryption_error: Why `saved_grade` cannot be decrypted, or empty.
         other_grader_row: The row of `saved_grade`, if another grader wrote it.
         autosaved: A newer draft that exists only on this computer.
@@ -87,6 +87,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         has_copied_grade: `saved_grade` is an unedited copy of the submitter's grade.
         graded_at: When `saved_grade` was committed (Unix ms), or 0.
         is_release_unfinished: The grade was released without the annotations or quiz results that it had.
+        is_waiting: `saved_grade` is the user's, and has yet to sync.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -112,6 +113,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     has_copied_grade: bool = False
     graded_at: int = 0
     is_release_unfinished: bool = False
+    is_waiting: bool = False
 
     def facts(self, now: int) -> WorkFacts:
         """Add what the grader knows: the decrypted grades and script, and any autosave on this computer."""
@@ -365,7 +367,8 @@ async def load_grading_list(
         grader=session.person.number,
         versions=versions,
         grades=grades,
-        autosaves=await _load_autosaves(session, assignment, statuses, uncommitted),
+        autosaves=await _load_autosaves(session, assignment, statuses),
+        waiting=uncommitted,
         signed_in={member.person for member in members if member.key},
         missing_files=files.missing,
         rubric=rubric,
@@ -512,17 +515,13 @@ async def _load_submitted_files(
 
 
 async def _load_autosaves(
-    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow], uncommitted: frozenset[int]
+    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow]
 ) -> dict[int, SavedGradeForm | None]:
     """Return, by student, the forms on this computer that are newer than the saved grade."""
     students = await find_grade_forms(session, assignment, [status.student for status in statuses])
     return {
         status.student: await load_grade_form_if_newer(
-            session,
-            assignment=assignment,
-            student=status.student,
-            grade=status.grade,
-            uncommitted=uncommitted,
+            session, assignment=assignment, student=status.student, grade=status.grade
         )
         for status in statuses
         if status.student in students
@@ -547,6 +546,7 @@ class _RowBuilder:
     partners: Sequence[PartnerRow]
     shared_times: Mapping[int, tuple[tuple[int, int], ...]]
     unfinished_releases: set[int]
+    waiting: frozenset[int]
 
     def build(self, status: SubmissionStatusRow) -> GradingRow:
         grades = self.grades
@@ -581,6 +581,7 @@ class _RowBuilder:
             has_copied_grade=grade is not None and grade.is_copy,
             graded_at=0 if grade is None else grade.timestamp,
             is_release_unfinished=status.student in self.unfinished_releases,
+            is_waiting=status.grade in self.waiting,
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
 

@@ -436,7 +436,6 @@ class QuizScorer:
         self._key_versions: list[int] = []
         self._checked_students: set[int] = set()
         self._sent_forks: set[bytes] = set()
-        self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
         self._scripts = ScriptAnswerStore(session)
         self._load_lock = asyncio.Lock()
         shared = session.feature_state(SharedScoringState)
@@ -590,16 +589,12 @@ class QuizScorer:
         return histories
 
     async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, ResponseMark]:
-        uncommitted = await self._session.uncommitted_ids()
         records = await load_records(
             self._session, QuizMark, course=quiz.course, assignment=quiz.assignment, skip_locked=True
         )
-        marks = {
+        return {
             (record.row.student, record.content.item, record.row.slot): record.content.mark
             for record in records
-        }
-        return marks | {
-            address: mark for address, (sent, mark) in self._queued_marks.items() if sent in uncommitted
         }
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
@@ -620,7 +615,7 @@ class QuizScorer:
 
     async def _save_mark(self, address: _MarkAddress, mark: ResponseMark) -> WriteResult:
         student, item, slot = address
-        sent = await save_record(
+        return await save_record(
             self._session,
             QuizMark(item, mark),
             course=(await self._quiz()).course,
@@ -629,8 +624,6 @@ class QuizScorer:
             slot=slot,
             wait_s=0,
         )
-        self._queued_marks[address] = sent.record_id, mark
-        return sent
 
     async def save_decision(self, student: int, decision: BubbleDecision) -> WriteResult:
         """Queue a decision about the bubbles in a script. The next `score` includes it in the grade."""

@@ -162,24 +162,19 @@ class ScriptAnswerStore:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._queued: dict[tuple[int, int], tuple[int, BubbleDecision]] = {}
         self._last: tuple[QuestionSet, QuizScripts] | None = None
 
     async def load(self, quiz: QuizRow, question_set: QuestionSet, students: set[int]) -> QuizScripts:
-        """Return these students' scripts. Decisions that are still in the outbox count.
+        """Return these students' scripts.
 
         Raises:
             UpdateRequiredError: A record has an unknown format.
         """
-        uncommitted = await self._session.uncommitted_ids()
         scripts, locked_scripts = await self._load_records(quiz, Script, students)
         stored, locked_decisions = await self._load_records(quiz, ScriptDecision, students)
         decisions: dict[int, dict[int, BubbleDecision]] = defaultdict(dict)
         for row, content in stored:
             decisions[row.student][row.slot] = content.decision
-        for (student, slot), (sent, decision) in self._queued.items():
-            if sent in uncommitted:
-                decisions[student][slot] = decision
         known = self._last[1].sources if self._last and self._last[0] is question_set else {}
 
         def read_all() -> QuizScripts:
@@ -228,7 +223,7 @@ class ScriptAnswerStore:
         It replaces any earlier decision about the same answer field. Raises like `save_record`.
         """
         slot = decision.item * MAX_PARTS + decision.field
-        sent = await save_record(
+        return await save_record(
             self._session,
             ScriptDecision(decision),
             course=quiz.course,
@@ -237,8 +232,6 @@ class ScriptAnswerStore:
             slot=slot,
             wait_s=0,
         )
-        self._queued[student, slot] = sent.record_id, decision
-        return sent
 
 
 def _read(

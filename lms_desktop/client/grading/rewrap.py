@@ -48,6 +48,7 @@ from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, l
 from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import decrypt_records, group_recipients, prepare_save, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.synced_autosaves import (
@@ -267,6 +268,7 @@ class Rewrapper:
                 return True
         return bool(await self._session.query(list_stale_items, course, student))
 
+    @reads_committed
     async def _purge_overrides(self) -> None:
         """Purge the overrides of people whose content has been erased, also in past courses.
 

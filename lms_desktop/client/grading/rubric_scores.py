@@ -8,34 +8,21 @@ from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, res
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.queued_edits import find_queued_edit
 from lms_desktop.client.records import load_records
-from lms_desktop.client.session import Role, Session
+from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment, list_assignments
 from lms_desktop.school.grading.grades import list_conflicting_grades
 from lms_desktop.school.grading.rubrics import AssignmentRubric
-from lms_desktop.school.records import get_stable_id
 
 
 async def load_rubric(session: Session, *, course: int, assignment: int) -> Rubric | None:
     """Return an assignment's rubric at its current scale, or None if it has none."""
-    name = await queued_rubric_name(session, course, assignment)
-    if name and (queued := await find_queued_edit(session, name, AssignmentRubric)):
-        stored = queued[1]
-    elif records := await load_records(session, AssignmentRubric, course=course, assignment=assignment):
-        stored = records[0].content
-    else:
+    records = await load_records(session, AssignmentRubric, course=course, assignment=assignment)
+    if not records:
         return None
+    stored = records[0].content
     content = await find_assignment(session, course, assignment)
     return rubric_at_scale(stored, (content or stored).scale)
-
-
-async def queued_rubric_name(session: Session, course: int, assignment: int) -> str:
-    """Return the name under which `queued_edits` keeps an unsynced rubric, or "" for a student."""
-    if session.person.role is Role.STUDENT:
-        return ""
-    rows = await session.query(get_stable_id, course, assignment)
-    return f"rubric/{rows[0].stable_id if rows else assignment}"
 
 
 def rubric_at_scale(stored: AssignmentRubric, scale: PointScale) -> Rubric | None:

@@ -28,11 +28,9 @@ from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.rubric_scores import (
     find_assignment,
     load_rubric,
-    queued_rubric_name,
     rescore_grade,
 )
 from lms_desktop.client.local_autosaves import SavedText
-from lms_desktop.client.queued_edits import remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -75,9 +73,7 @@ async def save_rubric(
         rubric = inherit_scales(rubric, current, content.points, keep_shares=keep_shares)
         check_rubric(rubric)
         record = AssignmentRubric(rubric, content.scale)
-    sent = await save_record(session, record, course=course, assignment=assignment)
-    await remember_edit(session, await queued_rubric_name(session, course, assignment), sent, record)
-    return sent
+    return await save_record(session, record, course=course, assignment=assignment)
 
 
 def inherit_scales(edited: Rubric, current: Rubric | None, maximum: int, *, keep_shares: bool) -> Rubric:

@@ -23,7 +23,6 @@ from lms_desktop.client.files.blobs import (
     plaintext_manifest_hash,
     upload_files,
 )
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import (
     delete_records,
     load_record,
@@ -36,7 +35,7 @@ from lms_desktop.client.records import (
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
 from lms_desktop.school.courses.drafts import DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.paper.print_runs import PrintRun
@@ -370,16 +369,7 @@ async def replace_answer_key(
 async def edit_quiz_settings(session: Session, quiz: QuizRow, settings: QuizSettings) -> WriteResult:
     """Change a published quiz's settings. Raises `CommandRejectedError` for any of `FIXED_SETTINGS`."""
     label = _("Settings of “{title}”").format(title=quiz.title)
-    sent = await session.send(QuizSettingsEdit(quiz.assignment, settings), label=label)
-    await remember_edit(session, f"quiz-settings/{quiz.assignment}", sent, settings)
-    return sent
-
-
-async def settings_to_edit(session: Session, row: AssignmentRow) -> QuizSettings:
-    """Return the user's last edit of a quiz's settings if it is still in the outbox, or else the row's."""
-    assert row.quiz is not None
-    queued = await find_queued_edit(session, f"quiz-settings/{row.assignment}", QuizSettings)
-    return row.quiz if queued is None else queued[1]
+    return await session.send(QuizSettingsEdit(quiz.assignment, settings), label=label)
 
 
 async def _released_key(session: Session, quiz: QuizRow) -> bytes:

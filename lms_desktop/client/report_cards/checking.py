@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from lms_desktop.client.encryption import encryption_context
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import decrypt_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
@@ -126,6 +127,7 @@ def parse_code(text: str) -> int:
     return int(digits)
 
 
+@reads_committed
 async def check_code(query: RunQuery, code: int) -> CardCheck:
     """Look up a card by its code."""
     rows = await query(find_seal, code)
@@ -142,6 +144,7 @@ async def check_code(query: RunQuery, code: int) -> CardCheck:
     return CardCheck(verdict, row, student.name, course.content.title, seal.term, term_name, signed)
 
 
+@reads_committed
 async def check_file(query: RunQuery, data: bytes) -> CardCheck:
     """Check every byte of a PDF, without parsing it.
 

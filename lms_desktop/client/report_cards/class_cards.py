@@ -13,6 +13,7 @@ from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.errors import InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import LoadedRecord, delete_records, load_records, save_record
 from lms_desktop.client.report_cards import card_table
 from lms_desktop.client.report_cards.checking import find_current_seal
@@ -417,6 +418,7 @@ def _describe_conflicts(lines: Sequence[CardLine], titles: Mapping[int, str]) ->
     return text.format(names=summarize_names(names)) if names else ""
 
 
+@reads_committed
 async def load_card_sheet(
     session: Session, *, course: int, term: SchoolTerm, comments: DraftStore | None = None
 ) -> CardSheet:

@@ -14,7 +14,6 @@ from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import (
     LoadedRecord,
     delete_versions,
@@ -66,6 +65,7 @@ from lms_desktop.school.report_cards.term_reports import (
     list_term_students,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow
+from lms_desktop.school.tentative import is_tentative
 
 
 class IssueState(Enum):
@@ -86,9 +86,8 @@ class TermLine:
     Attributes:
         is_expected: They took the course at the end of the term.
         figures: The student's current totals and attendance, or None if a grade cannot be decrypted.
-        issued: The report that the tutor group has.
+        issued: The report that the tutor group has, or gets after syncing.
         replaced: A colleague's report that `issued` replaced unseen.
-        queued: The ID and content of a report that waits in the outbox.
         unresolved: The student's work that staff should settle first.
         corrections: What was issued after the term was closed, oldest first.
     """
@@ -98,7 +97,6 @@ class TermLine:
     figures: TermFigures | None
     issued: LoadedRecord[TermReport] | None
     replaced: LoadedRecord[TermReport] | None
-    queued: tuple[int, TermReport] | None
     unresolved: tuple[UnresolvedWork, ...]
     corrections: tuple[LoadedRecord[TermReport], ...]
 
@@ -107,17 +105,18 @@ class TermLine:
         return self.tutee.student
 
     @property
+    def is_waiting(self) -> bool:
+        """Whether `issued` has yet to sync."""
+        return self.issued is not None and is_tentative(self.issued.row.position)
+
+    @property
     def latest(self) -> TermReport | None:
         """The report that the tutor group has, or is about to get."""
-        if self.queued:
-            return self.queued[1]
         return self.issued.content if self.issued else None
 
     @property
     def latest_id(self) -> int | None:
         """The ID of `latest`."""
-        if self.queued:
-            return self.queued[0]
         return self.issued.row.item if self.issued else None
 
 
@@ -197,7 +196,7 @@ class TermSheet:
     def rival(self, line: TermLine) -> RivalText | None:
         """Return the colleague's text that conflicts with `text`, if any."""
         draft = None if self.is_final(line) else self.drafts.rival(line.student)
-        if line.replaced is None or line.queued:
+        if line.replaced is None or line.is_waiting:
             return draft
         issued = RivalText(line.replaced.row.author_name, _text_of(line.replaced.content))
         return draft or issued
@@ -242,7 +241,7 @@ class TermSheet:
         They were saved after it was issued, for example on a laptop that was offline. A total that differs
         only because of new settings is not mentioned.
         """
-        if not self.is_closed or line.issued is None or line.queued:
+        if not self.is_closed or line.issued is None or line.is_waiting:
             return []
         row = line.issued.row
         old = line.issued.content
@@ -272,7 +271,7 @@ class TermSheet:
             return IssueState.NOT_ISSUED
         if self.changes(line):
             return IssueState.OUT_OF_DATE
-        return IssueState.WAITING if line.queued else IssueState.ISSUED
+        return IssueState.WAITING if line.is_waiting else IssueState.ISSUED
 
     def due_lines(self) -> list[TermLine]:
         """Return what "Issue all" sends: out-of-date grades, and the expected ones that are not issued."""
@@ -296,10 +295,6 @@ def _describe_changes(old: TermFigures, new: TermFigures) -> list[str]:
         (_("Attendance"), format_attendance(old.attendance), format_attendance(new.attendance)),
     )
     return [describe_change(name, before, after) for name, before, after in pairs if before != after]
-
-
-def _queue_name(course: int, term: int, student: int) -> str:
-    return f"{TermReport.TYPE}/{course}/{term}/{student}"
 
 
 def find_replaced(versions: Sequence[LoadedRecord[TermReport]]) -> LoadedRecord[TermReport] | None:
@@ -340,10 +335,6 @@ async def load_term_sheet(
     if not figures.course.is_staff:
         raise InvalidInputError(_("Only the course's instructors can issue term grades."))
     await drafts.load()
-    queued = {
-        row.student: await find_queued_edit(session, _queue_name(course, term.id, row.student), TermReport)
-        for row in tutees
-    }
     versions = await _load_versions(session, course, term)
     term_students = await session.query(list_term_students, course, term_end(term, session.zone))
     expected = {row.student for row in term_students}
@@ -364,7 +355,6 @@ async def load_term_sheet(
                     current,
                     issued,
                     find_replaced(own),
-                    queued[row.student],
                     unresolved,
                     corrections,
                 )
@@ -541,7 +531,6 @@ async def _send_reports(
     )
     copies = []
     for (line, report), sent in zip(pairs, batch.sent, strict=True):
-        await remember_edit(session, _queue_name(course_id, sheet.term.id, line.student), sent, report)
         if sent.item.state is not ItemState.REJECTED:
             address = RecordAddress(course_id, 0, line.student, sheet.term.id)
             copies.append(await _prepare_copy(session, address, report, sent.record_id))

@@ -13,6 +13,7 @@ from lms_desktop.client.batch import commit, require_online
 from lms_desktop.client.courses.scheme import load_latest_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
     LoadedRecord,
     delete_records,
@@ -48,6 +49,7 @@ class SignedCards:
     skipped: list[tuple[str, str]] = field(default_factory=list)
 
 
+@reads_committed
 async def sign_cards(
     session: Session,
     sheet: CardSheet,

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.page_blocks import cell, line, row, typeset
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.report_cards.card_table import term_mean
 from lms_desktop.client.report_cards.checking import (
     check_code,
@@ -45,6 +46,7 @@ class StudentTranscript:
     unreadable: list[str]
 
 
+@reads_committed
 async def load_transcript(session: Session, student: int) -> StudentTranscript:
     """Load the transcript of a current or former student. It includes unreleased cards."""
     (person,) = await session.query(get_person_keys, student)
@@ -93,6 +95,7 @@ async def list_sheets_to_sign(session: Session, student: int) -> list[CardSheet]
     return sheets
 
 
+@reads_committed
 async def render_transcript(session: Session, transcript: StudentTranscript) -> bytes:
     """Return a transcript as a PDF in the school's language.
 

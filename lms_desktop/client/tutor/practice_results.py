@@ -16,7 +16,6 @@ from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.queued_edits import list_queued_edits, remember_edit
 from lms_desktop.client.quizzes.attempt import QuizAttempt
 from lms_desktop.client.records import decrypt_records, save_record
 from lms_desktop.client.session import Role, Session
@@ -130,8 +129,7 @@ async def send_results(session: Session) -> None:
 async def _send_batches(session: Session, course: int, results: Sequence[PracticeResult]) -> None:
     for batch in pack_results(results):
         slot = secrets.randbelow(limits.MAX_NUMBER)
-        sent = await save_record(session, batch, course=course, student=session.person.number, slot=slot)
-        await remember_edit(session, f"{_PREFIX}{course}/{slot}", sent, batch)
+        await save_record(session, batch, course=course, student=session.person.number, slot=slot)
 
 
 async def _delete_drafts(session: Session, names: Iterable[str]) -> None:
@@ -183,11 +181,8 @@ async def load_own_history(session: Session, course: int) -> PracticeHistory:
     await session.wait_for_keys()
     # Read in the order in which results move, so that none is missed while it is being sent.
     autosaves = await session.local_autosaves.load_all(_PREFIX, _UnsentResults)
-    queued = await list_queued_edits(session, f"{_PREFIX}{course}/", PracticeResults)
     history = (await load_histories(session, course)).get(session.person.number, PracticeHistory())
     for unsent in autosaves.values():
         if unsent.course == course:
             history.results += unsent.results
-    for batch in queued:
-        history.results += batch.results
     return history

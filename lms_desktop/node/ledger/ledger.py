@@ -159,6 +159,28 @@ class Ledger(LedgerView):
             results = self._apply_all(entries, guarded=True)
         return results
 
+    def apply_tentatively(self, index: int, envelope: Envelope, now: int) -> ApplyResult:
+        """Run the rule of a verified command that has not committed. The caller must roll the tables back.
+
+        Args:
+            now: Cluster time in Unix ms.
+        """
+        context = rules.CommandContext(
+            index,
+            max(now, self.timestamp),
+            envelope.author,
+            envelope.client_session,
+            envelope.seq,
+            self._require_cluster_id(),
+        )
+        if self._is_repeat(context):
+            return ApplyResult(Outcome.SEQ_USED)
+        try:
+            return rules.apply_command(self._db, envelope.kind, envelope.body, context)
+        except _PROGRAMMING_ERRORS:
+            _log.exception("rule crashed on a tentative command of kind %d", envelope.kind)
+            return ApplyResult(Outcome.INVALID)
+
     def reload(self) -> None:
         """Reload the in-memory state from the tables, for example after a rollback."""
         self._client_sessions.invalidate()

@@ -3,7 +3,8 @@
 A storage node validates the command, downloads the chunks, and signs an attestation once all of them are
 fsynced. One storage node starts, and the others copy from it (`first_copy`). The requester collects as many
 attestations as the ledger requires. Until five seconds after the start it waits for one more, which makes the
-submission durable. Chunks and attestations are on disk, so replication resumes after a restart.
+submission durable, if a storage node that could give it is online. Chunks and attestations are on disk, so
+replication resumes after a restart.
 
 A requester that accepts no connections pushes the chunks to the first storage node instead, one with each
 poll. Nobody can download from it, so its course files wait for one storage node too.
@@ -533,7 +534,12 @@ class _ReplicationJob:
         others = replicator.other_storage_nodes()
         held = len(self._item.attestations.keys() & set(others))
         needed = required_attestations(len(replicator._host.voters))
-        wanted = min(needed + 1, len(others))
+        available = [
+            node
+            for node in others
+            if node in self._item.attestations or replicator._transport.is_online(node)
+        ]
+        wanted = min(needed + 1, len(available))
         if has_trait(self._item.envelope.kind, Trait.COURSE_FILES) and replicator.must_push:
             # A full disk must not hold up the author's later changes.
             needed = wanted = 0 if any(each.full for each in self._item.progress.values()) else 1

@@ -19,6 +19,7 @@ from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.ledger.ledger import EntryOutcome
 from lms_desktop.node.outbox.blob_replicator import BlobReplicator
+from lms_desktop.node.outbox.causal_order import CausalOrder
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.consensus import Entry
@@ -72,6 +73,9 @@ class OutboxDispatcher:
         on_change: Called with an item whenever it changes.
         gap_timeout_ms: How long an item may wait for a missing predecessor, while there is a leader, before
             it is rejected.
+
+    Attributes:
+        order: Holds back items that depend on those of other client sessions.
     """
 
     def __init__(
@@ -92,6 +96,8 @@ class OutboxDispatcher:
         self._gap_timeout_ms = gap_timeout_ms
         self._queues: dict[SessionKey, _SessionQueue] = {}
         self._dirty: set[SessionKey] = set()
+        self.order = CausalOrder(self._can_commit)
+        self._blocked: set[SessionKey] = set()
         self._unreported: dict[CommandKey, Item] = {}
         self._loop = asyncio.get_running_loop()
         self._is_scheduled = False
@@ -109,6 +115,8 @@ class OutboxDispatcher:
             if item.is_pending:
                 if not self._is_queued(item):
                     self._enqueue(item)
+                    if item.can_be_tentative:  # Its author may have seen it before the restart.
+                        self.order.mark_seen(item)
                     self._settle_known(self._queue_of(item))
             elif item.manifest is not None and item.finished_ms is None:
                 self._replicator.replicate(item, self._on_blob_replicated)
@@ -144,7 +152,8 @@ class OutboxDispatcher:
             InvalidDataError: The command is malformed.
         """
         envelope = _parse_command(raw)
-        item = Item(envelope, manifest, label, self._host.clock.utc_ms())
+        queued_ms = self.order.queue_time(envelope.author, self._host.clock.utc_ms())
+        item = Item(envelope, manifest, label, queued_ms)
         existing = self._outbox.items.get(item.key) or self._with_known_outcome(item)
         if existing is not None:
             if existing.envelope.raw != raw:
@@ -238,6 +247,7 @@ class OutboxDispatcher:
         queue = self._queues.get(item.key[:2])
         if queue is not None and queue.items.get(item.envelope.seq) is item:
             del queue.items[item.envelope.seq]
+            self.order.remove(item.key)
             if not queue.items:
                 del self._queues[item.key[:2]]
         self._unreported.pop(item.key, None)
@@ -259,12 +269,19 @@ class OutboxDispatcher:
         queue = self._queue_of(item)
         if not queue.items:
             queue.next_seq = item.envelope.seq
+        # An item that others may already be waiting for gets no dependencies, which could form a cycle.
+        if item.envelope.seq > max(queue.items, default=-1):
+            self.order.add(item)
         queue.items[item.envelope.seq] = item
         if item.manifest is not None:
             self._replicator.replicate(item, self._on_blob_replicated)
         self._unreported[item.key] = item
         self._mark_dirty(item.key[:2])
         self._schedule_tick()
+
+    def _can_commit(self, key: CommandKey) -> bool:
+        queue = self._queues.get(key[:2])
+        return queue is not None and key[2] in queue.items and queue.gap_since_ms is None
 
     def _is_queued(self, item: Item) -> bool:
         queue = self._queues.get(item.key[:2])
@@ -299,6 +316,9 @@ class OutboxDispatcher:
         pushing: set[int] = set()  # authors, whose later sessions must not overtake their course files
         for queue in queues:  # oldest session first
             while (item := queue.items.get(queue.next_seq)) and item.envelope.author not in pushing:
+                if self.order.blocks(item):
+                    self._blocked.add(item.key[:2])
+                    break
                 if (attestations := self._attestations(item)) is None:
                     if must_push and has_trait(item.envelope.kind, Trait.COURSE_FILES):
                         pushing.add(item.envelope.author)
@@ -406,6 +426,9 @@ class OutboxDispatcher:
         if not queue.items:
             del self._queues[item.key[:2]]
         self._unreported.pop(item.key, None)
+        self.order.remove(item.key)
+        while self._blocked:
+            self._mark_dirty(self._blocked.pop())
         if not item.code and item.manifest is None and has_trait(item.envelope.kind, Trait.COURSE_FILES):
             item.manifest = manifest_published_at(self._ledger.db, index)
         if item.code:

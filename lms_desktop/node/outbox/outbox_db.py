@@ -10,6 +10,7 @@ from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.storage.database import checkpoint_wal, is_corruption
 from lms_desktop.node.storage.migrations import check_version, connect_read_only, migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
+from lms_desktop.school.tentative import can_be_tentative
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode, encode
 
@@ -59,6 +60,7 @@ class Item:
         arrival: The signed `ArrivalProof` of a remote submission.
         copies: The machines that hold a hinted-handoff copy.
         recalled: For a void, the machines that hold the command that it cancels.
+        can_be_tentative: Its author sees its effect while it is pending. See `school.tentative`.
     """
 
     envelope: Envelope
@@ -75,6 +77,10 @@ class Item:
     progress: dict[int, UploadProgress] = field(default_factory=dict)
     copies: set[int] = field(default_factory=set)
     recalled: frozenset[int] = frozenset()
+    can_be_tentative: bool = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.can_be_tentative = can_be_tentative(self.envelope.kind, self.envelope.body)
 
     @property
     def key(self) -> CommandKey:

@@ -46,6 +46,7 @@ from lms_desktop.wire import InvalidDataError
 
 CACHE_KIB = 2_000  # SQLite's default
 BULK_CACHE_KIB = 64 << 10
+_NEVER_SPILL_PAGES = 2**31 - 1
 _log = logging.getLogger(__name__)
 
 
@@ -334,6 +335,22 @@ class LogStorage:
                 raise
             self.rollback()
             raise disk_full_error(self.path) from error
+
+    @contextmanager
+    def discarding_writes(self) -> Iterator[None]:
+        """Undo whatever the block writes, without giving readers a commit to wait for."""
+        changes = self.db.total_changes
+        # Changed pages must stay in memory, because a full disk would roll back the whole open transaction.
+        self.db.execute(f"PRAGMA cache_spill={_NEVER_SPILL_PAGES}")
+        self.db.execute("SAVEPOINT discarded")
+        try:
+            yield
+        finally:
+            self.db.execute("ROLLBACK TO discarded")
+            self.db.execute("RELEASE discarded")
+            self.db.execute("PRAGMA cache_spill=1")  # SQLite's default
+            if self.committed_changes == changes:
+                self.committed_changes = self.db.total_changes
 
     def rollback(self) -> None:
         """Discard the open transaction and begin a new one."""

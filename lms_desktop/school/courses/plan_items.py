@@ -98,6 +98,7 @@ class PlanItemRow(Row):
         record: A section, material, assignment or draft, or 0.
         summary: None unless it is published.
         is_read: The person has opened this material. ``is_updated`` if it has been edited since.
+        position: The log index of its current revision or draft, or 0.
     """
 
     plan_id: int
@@ -109,6 +110,7 @@ class PlanItemRow(Row):
     is_read: bool = False
     is_updated: bool = False
     has_overrides: bool = False
+    position: int = 0
 
 
 def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
@@ -120,7 +122,11 @@ def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
 
 @query(
     remote=Remote(
-        "person", rows=Scope.NONE, arguments=Scope.COURSE, where=_is_listed, blank={"has_overrides": False}
+        "person",
+        rows=Scope.NONE,
+        arguments=Scope.COURSE,
+        where=_is_listed,
+        blank={"has_overrides": False, "position": 0},
     )
 )
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
@@ -129,7 +135,8 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
             r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes, r.submission_type,
             coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
-            EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record)
+            EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record),
+            coalesce(r.position, (SELECT f.position FROM school_drafts f WHERE f.draft = p.record), 0)
         FROM school_plan p
         LEFT JOIN school_sections s ON s.section = p.record
         LEFT JOIN school_materials m ON m.material = p.record
@@ -141,7 +148,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
         sql, (person, course)
     ):
-        title, due, points, grading, selected_only, opens, closes, stored_type, *flags = rest
+        title, due, points, grading, selected_only, opens, closes, stored_type, *flags, position = rest
         summary = None
         if assignment:
             submission_type = SubmissionType(stored_type)
@@ -160,7 +167,21 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))
-        rows.append(PlanItemRow(plan_id, record or 0, bool(is_section), summary, *map(bool, flags)))
+        archived, closed, is_read, is_updated, has_overrides = map(bool, flags)
+        rows.append(
+            PlanItemRow(
+                plan_id,
+                record or 0,
+                bool(is_section),
+                summary,
+                archived,
+                closed,
+                is_read,
+                is_updated,
+                has_overrides,
+                position,
+            )
+        )
     return rows
 
 

@@ -15,7 +15,6 @@ from lms_desktop.client.courses import announcements as api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses.drafts import Draft, delete_draft, publish, save_draft
-from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.formatting import format_datetime, format_schedule, now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -230,7 +229,7 @@ class AnnouncementList(QWidget):
                 f"{name}.more",
                 _("More actions for {title}").format(title=item.content.title),
                 {
-                    _("&Edit ..."): lambda: self._page.tasks.start(self._edit_published(item)),
+                    _("&Edit ..."): lambda: self.edit(item),
                     toggle_text: lambda: self._toggle_published(item),
                 },
             )
@@ -248,10 +247,6 @@ class AnnouncementList(QWidget):
     def edit(self, item: AnnouncementRow | Draft[Announcement]) -> None:
         """Open the edit dialog for an announcement or draft."""
         AnnouncementDialog(self, self._page.context, self._course, item, self._page.refresh).open()
-
-    async def _edit_published(self, item: AnnouncementRow) -> None:
-        content = await content_to_edit(self._page.session, item.announcement, item.content)
-        self.edit(replace(item, content=content))
 
     def _toggle_published(self, item: AnnouncementRow) -> None:
         page = self._page

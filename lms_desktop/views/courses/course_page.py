@@ -11,7 +11,6 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QStackedWidget, QTabWidget
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
@@ -123,7 +122,7 @@ class CoursePage(Page):
             "course.more",
             _("More course actions"),
             {
-                _("&Edit course ..."): lambda: self.tasks.start(self._edit_course()),
+                _("&Edit course ..."): self._edit_course,
                 _("&Copy course ..."): self._copy_course,
                 _("&Import course ..."): self._import_course,
                 _("E&xport course ..."): self._export_course,
@@ -268,10 +267,8 @@ class CoursePage(Page):
     def _navigate_to(self, screen: str) -> None:
         self.context.navigate(Route(screen, self._course, self._row.content.title))
 
-    async def _edit_course(self) -> None:
-        row = self._row
-        content = await content_to_edit(self.session, row.course, row.content)
-        CourseDialog(self, self.context, replace(row, content=content), self.refresh).open()
+    def _edit_course(self) -> None:
+        CourseDialog(self, self.context, self._row, self.refresh).open()
 
     def _copy_course(self) -> None:
         CopyCourseDialog(

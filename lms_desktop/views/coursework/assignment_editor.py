@@ -7,7 +7,6 @@ from msgspec.structs import replace
 from PySide6.QtCore import Qt
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
-from lms_desktop.client.batch import require_committed, require_online
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.audience import save_selection
 from lms_desktop.client.courses.drafts import validate_files
@@ -150,7 +149,6 @@ class AssignmentEditor(CourseworkEditor):
         if self.work.is_new and (self.is_reassigned or self._edited_parts()):
             await self._create_draft(content)
         if self.is_reassigned:
-            await require_online(session)
             await save_selection(session, *await self.load_selection())
         await self.save_own_tabs()
         is_hidden = as_draft or publish_at is not None
@@ -178,12 +176,7 @@ class AssignmentEditor(CourseworkEditor):
         Its rubric, tests and selected students can then be saved before students can see it.
         """
         find = partial(find_coursework, self.session, self.work.course, self.work.plan_id)
-        await require_online(self.session)
         if await find() is None:
-            require_committed(
-                await drafts.save_draft(
-                    self.session, course=self.work.course, content=content, place=self.place
-                )
-            )
+            await drafts.save_draft(self.session, course=self.work.course, content=content, place=self.place)
         self.work = await find() or self.work
         self.attach_autosaves()

@@ -1,6 +1,5 @@
 """The staff page of an assignment or quiz."""
 
-import dataclasses
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -15,7 +14,6 @@ from lms_desktop.client.courses.course import (
 )
 from lms_desktop.client.courses.drafts import copy_as_draft
 from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_availability, format_datetime, format_due, now_ms
@@ -163,8 +161,7 @@ class CourseworkPage(Page):
             course = (await get_assignment(self.session, route.key)).course
             item = route.key
         if work := await find_coursework(self.session, course, item):
-            content = await content_to_edit(self.session, work.record, work.content)
-            return dataclasses.replace(work, content=content)
+            return work
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
             return None
         if is_new:
@@ -201,11 +198,7 @@ class CourseworkPage(Page):
             self._show_header(work, course, data)
             return
         if self._was_saved:
-            if not await self.session.uncommitted_ids():
-                self._needs_new_editor = True
-            elif work.row is None and self.work == work:  # It cannot be edited again until it syncs.
-                self.context.navigate(Route("course", work.course))
-                return
+            self._needs_new_editor = True
         self._show(work, course, data)
         if self.results is not None:
             await self.results.load()

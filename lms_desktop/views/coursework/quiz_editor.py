@@ -21,6 +21,7 @@ from lms_desktop.client.quizzes.publishing import edit_quiz_settings
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.courses.form_dialog import notify_pending
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.forms import QuizSettingsForm
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
@@ -159,8 +160,12 @@ class QuizEditor(CourseworkEditor):
             )
             return
         review = _SharingPrompt(self)
-        await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place, publish_at, review=review)
-        if publish_at is None:
+        quiz_id = await publish_quiz_draft(
+            self._bank, self.work.plan_id, draft, self.place, publish_at, review=review
+        )
+        if quiz_id in await self.session.uncommitted_ids():
+            notify_pending(self.context)
+        elif publish_at is None:
             self.messages.success(_("“{title}” published").format(title=draft.title))
         else:
             time = format_datetime(publish_at, self.context.zone, now_ms())

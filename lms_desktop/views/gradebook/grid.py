@@ -133,8 +133,6 @@ class GradebookModel(RowsModel[GradebookLine]):
             Pass the inverse to `take_undo` to bring the grade back.
         reverted: Emitted with (student, item ID) when a failed edit is replaced with the saved grade.
         unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
-        has_queued_edits: Whether earlier edits are still queued. Cells may then be out of date, so even an
-            entry that equals its cell is saved.
     """
 
     edited = Signal(object)
@@ -146,7 +144,6 @@ class GradebookModel(RowsModel[GradebookLine]):
         super().__init__((), parent, identity=_STUDENT)
         self._is_order_in_use = False  # The user has entered a grade since sorting.
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
-        self.has_queued_edits = False
         self._names: dict[int, str] = {}
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
@@ -298,7 +295,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         edit = parse_edit(self.book, self.row_at(index.row()), number, text)
         edit = edit._replace(before=before or edit.before)
         earlier = self.unsaved.pop((edit.student, edit.item.id), None)
-        if edit.error or edit.is_change or (earlier and not earlier.error) or self.has_queued_edits:
+        if edit.error or edit.is_change or (earlier and not earlier.error):
             self.unsaved[edit.student, edit.item.id] = edit
             shown = earlier.mark if earlier and not earlier.error else edit.before.latest
             inverse = edit.inverse(shown)
@@ -379,8 +376,7 @@ class _GradeDelegate(QStyledItemDelegate):
             editor.setText(index.data(_EDIT_ROLE))
 
     def setModelData(self, editor: Any, model: Any, index: Index) -> None:
-        if editor.isModified() or not self._model.has_queued_edits:
-            self._model.enter(index, editor.text(), editor.before)
+        self._model.enter(index, editor.text(), editor.before)
 
 
 class GradeGrid(QTableView, ViewStateMixin):

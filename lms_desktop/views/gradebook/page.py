@@ -339,7 +339,6 @@ class GradebookPage(Page, ViewStateMixin):
     async def _load_stale_lines(self, loader: GradebookLoader) -> None:
         await asyncio.sleep(PAINT_DELAY_S)
         is_behind = bool(await self.session.uncommitted_ids()) and not (await self.session.status()).quorum
-        self.table.rows.has_queued_edits = is_behind
         while batch := self._next_batch(loader.batch_size):
             students = {line.student for line in batch}
             self._stale -= students  # first, so that a change during the load marks them again
@@ -350,7 +349,7 @@ class GradebookPage(Page, ViewStateMixin):
                 raise
             if self._stale:
                 self._show_status(_("Calculating totals: {n} left").format(n=len(self._stale)))
-        self._show_status(_("Some of your changes will appear after syncing.") if is_behind else "")
+        self._show_status(_("Some of your changes are waiting to sync.") if is_behind else "")
         self.refresh_after(loader.due_dates)
         book = replace(self.table.rows.book, lines=self.table.rows.rows)
         self._false_zeros.set_message(describe_false_zeros(book, book.lines), "warning")

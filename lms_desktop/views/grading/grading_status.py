@@ -41,6 +41,8 @@ def grading_badge(student: GradingRow) -> Badge:
 def _grade_badge(student: GradingRow, state: WorkState) -> Badge:
     grade = grade_content(student)
     points = format_grade(grade.points, student.grading)
+    if student.is_waiting:
+        return _("{points}, waiting").format(points=points), "warning"
     if student.released is not None:
         if state is WorkState.DRAFT or grade.is_blank:
             return _("{points}, changed").format(points=points), "warning"
@@ -64,6 +66,8 @@ def _submission_badge(student: GradingRow, state: WorkState) -> Badge:
 
 def release_badge(student: GradingRow) -> Badge:
     """Return whether the student can see their grade."""
+    if student.is_waiting:
+        return _("Waiting to sync"), "warning"
     if student.released is None:
         return (_("Draft"), "warning") if student.latest_grade else (_("Not graded"), "")
     if student.is_script_changed_since_release:

@@ -8,7 +8,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from msgspec.structs import replace
 from shiboken6 import isValid
 
 from lms_desktop.client import bulk_publishing as bulk
@@ -18,7 +17,6 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section, remove_section
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan, load_solved_assignments
-from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.coursework.printing import has_printed_questions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
@@ -111,10 +109,9 @@ class PlanActions:
             self._context.navigate(Route("edit_page", self._course, _("Edit page"), item.plan_id))
             return
         if item.record and item.is_heading:
-            row = await get_section(self._session, course=self._course, section=item.record)
-            old = replace(row, content=await content_to_edit(self._session, row.section, row.content))
+            old = await get_section(self._session, course=self._course, section=item.record)
         elif item.record:
-            old = await courses_api.get_material_to_edit(self._session, item.record)
+            old = await courses_api.get_material(self._session, item.record)
         if old is not None:
             page = self._page
             dialog = self._open_dialog(partial(_DIALOGS[item.kind], plan_id=item.plan_id), Placement(), old)

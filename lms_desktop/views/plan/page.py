@@ -99,7 +99,7 @@ class PlanPage(Page):
         if isinstance(route.item, PlanItem):
             self._state.focus = route.item.plan_id
             self._state.position = (route.item.plan_id, 0)
-        self._moves: list[_Move] = []  # shown, but perhaps not committed yet
+        self._moves: list[_Move] = []  # shown, but perhaps not sent yet
         steps: dict[str, Callable[[], None]] = {
             "import": self._import_course,
             "material": lambda: self._actions.add(ItemKind.FILE, Placement()),
@@ -214,9 +214,7 @@ class PlanPage(Page):
 
     async def load(self) -> None:
         session = self.session
-        if self._moves:
-            queued = await session.uncommitted_ids()
-            self._moves = [step for step in self._moves if step.command is None or step.command in queued]
+        self._moves = [step for step in self._moves if step.command is None]
         if self._state.is_student_view:
             plan = await load_published_plan(session, (await get_course(session, self._course)).as_visitor())
         else:

@@ -9,7 +9,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.courses.course import get_material_to_edit
+from lms_desktop.client.courses.course import get_material
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
@@ -82,7 +82,7 @@ class PageEditor(Page):
             return None
         item = (await load_plan(self.session, self._route.key)).find(self._route.item)
         if item is not None and item.record:
-            return await get_material_to_edit(self.session, item.record)
+            return await get_material(self.session, item.record)
         return item.draft if item is not None and isinstance(item.draft, Draft) else None
 
     def _build(self, old: StoredPage | None) -> None:

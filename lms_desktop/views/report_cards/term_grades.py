@@ -460,7 +460,7 @@ def _describe_late_changes(sheet: TermSheet, line: TermLine) -> list[str]:
 
 
 def _describe_replaced(line: TermLine) -> str:
-    if line.replaced is None or line.issued is None or line.queued:
+    if line.replaced is None or line.issued is None or line.is_waiting:
         return ""
     other = line.replaced.content
     text = _(

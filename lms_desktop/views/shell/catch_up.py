@@ -65,7 +65,7 @@ class CatchUpCover(EmptyState):
 
     def show_status(self, status: NodeStatus) -> None:
         """Cover or uncover the pages."""
-        if status.catch_up_percent is None or (status.quorum_shortfall and status.quorum_shortfall.count):
+        if status.catch_up_percent is None or status.has_too_few_voters:
             self._lift()
         elif status.catch_up_percent and not self._is_lifted:
             self._pages.hide()

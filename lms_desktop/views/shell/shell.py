@@ -701,8 +701,6 @@ class Shell(QWidget):
                     self._show_status(0)
 
     def _on_outbox_item(self, item: OutboxItem) -> None:
-        if not self._has_quorum:  # attendance that waits in the outbox counts already
-            self.context.attention.note_changes(ChangeSet.unscoped(Changes.ATTENDANCE))
         if self._exam.route is not None:
             self._exam.refresh()
         self.refresh_status()

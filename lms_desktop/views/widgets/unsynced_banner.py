@@ -59,7 +59,7 @@ class UnsyncedWorkBanner(StatusMessage):
             self._unsubscribe = None
 
     def set_staff(self, is_staff: bool) -> None:
-        """Say whether staff are signed in. They need not keep a laptop on while it is away from school."""
+        """Say whether staff are signed in. They need not keep the computer on while the others are off."""
         self._is_staff = is_staff
         if self._status is not None:
             self._update(self._status)
@@ -71,8 +71,8 @@ class UnsyncedWorkBanner(StatusMessage):
         self._update(status)
 
     def _update(self, status: NodeStatus) -> None:
-        is_away = self._is_staff and status.offline_files and status.quorum_shortfall and not status.guest
-        if is_away or not status.unsynced:
+        is_working_alone = self._is_staff and status.quorum_shortfall and not status.guest
+        if is_working_alone or not status.unsynced:
             self._delay_timer.stop()
             self.set_message("")
         elif self.text():

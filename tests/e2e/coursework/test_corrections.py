@@ -451,8 +451,7 @@ def test_corrections_wait_for_a_quorum(lab: Classroom) -> None:
         await omar.correct(omar.home, omar.edit(omar.home, text="It bends."))
         correction, (published, draft) = await omar.offer(omar.home, omar.edit(omar.home, title="Prisms"))
         await omar.accept(correction, published)
-        with pytest.raises(InvalidInputError, match="not synced"):  # a second edit would fork the draft
-            await omar.accept(correction, draft)
+        await omar.accept(correction, draft)
         await lab.school.nodes[1].restart()
 
         async def has_synced() -> bool:
@@ -460,7 +459,7 @@ def test_corrections_wait_for_a_quorum(lab: Classroom) -> None:
 
         await eventually(has_synced)
         contents = [(await omar.state(number)).content for number in courses]
-        assert contents == [Material(title, text="It bends.") for title in ("Prisms", "Prisms", "Light")]
+        assert contents == [Material("Prisms", text="It bends.")] * 3
 
     asyncio.run(scenario())
 

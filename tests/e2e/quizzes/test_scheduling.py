@@ -380,7 +380,7 @@ def test_erased_schedule_can_be_deleted_and_the_quiz_published_again(classroom: 
     asyncio.run(scenario())
 
 
-def test_schedule_cannot_be_made_or_cancelled_offline(classroom: Classroom) -> None:
+def test_schedule_cannot_be_changed_or_cancelled_offline(classroom: Classroom) -> None:
     """The school would publish questions that their author believes to be replaced."""
 
     async def scenario(laptop: Laptop) -> None:
@@ -392,7 +392,7 @@ def test_schedule_cannot_be_made_or_cancelled_offline(classroom: Classroom) -> N
         with pytest.raises(InvalidInputError, match="network"):
             await save_quiz_draft(away, SLOT, replace(draft, title="Not ready"))
         with pytest.raises(InvalidInputError, match="network"):
-            await publish_quiz_draft(away, SLOT + 1, draft, publish_at=at)
+            await publish_quiz_draft(away, SLOT, draft, publish_at=at + HOUR_MS)
         assert await away.session.pending() == ()
 
     with add_laptop(classroom) as laptop:

@@ -180,7 +180,7 @@ def test_status_line_is_readable_on_a_laptop_with_terms(open_app) -> None:
     omar = open_app("A").sign_in("omar")
     omar.window.resize(1366, 768)
     open_gradebook(omar)
-    omar.page._show_status("Some of your changes will appear after syncing.")
+    omar.page._show_status("Some of your changes are waiting to sync.")
     omar.settle()
     assert omar.find("gradebook.term_grades").isVisible()
     assert omar.page._status.text() == omar.page._status.full_text

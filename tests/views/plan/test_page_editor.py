@@ -156,6 +156,7 @@ def test_offline_saves_say_that_they_wait_and_build_on_each_other(offline_omar: 
         omar.press(f"page_dialog.{command}")
         assert "It will sync" in history[-1].text
 
+    omar.wait_until(lambda: [item.is_waiting for item in omar.page.plan.items] == [True] * 3)
     omar.run(omar.school.restart(omar.school.node("B")))
-    omar.wait_until(lambda: len(omar.page.plan.items) == 3)
+    omar.wait_until(lambda: [item.is_waiting for item in omar.page.plan.items] == [False] * 3)
     assert [row.content.text for row in course_details(omar).materials] == ["Third", "Text"]

@@ -34,19 +34,20 @@ def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor])
             assert ("You are offline" in shell.status_banner.text()) is (status is offline)
 
 
-def test_staff_are_not_told_to_keep_a_laptop_on_at_home(run: Runner) -> None:
+def test_staff_are_not_told_to_keep_the_only_computer_on(run: Runner) -> None:
     with patch.object(unsynced_banner, "WARNING_DELAY_MS", 0):
         banner = unsynced_banner.UnsyncedWorkBanner()
     banner.set_staff(True)
     status = NodeStatus("learner", None, 1, 9, 9, b"", b"", 0, False, ())
     desktop = replace(status, unsynced=1, quorum_shortfall=QuorumShortfall(1, ("B",)))
     laptop = replace(desktop, offline_files=OfflineFiles(0, 0))
-    banner.show_status(desktop)
+    banner.show_status(replace(desktop, quorum_shortfall=None))
     run.until(lambda: "Keep this computer on" in banner.text())
     banner.show_status(replace(laptop, guest=True))
     assert "will be lost" in banner.text()
-    banner.show_status(laptop)
-    assert banner.text() == ""
+    for alone in (desktop, laptop):
+        banner.show_status(alone)
+        assert banner.text() == ""
     banner.set_staff(False)
     run.until(lambda: "Keep this computer on" in banner.text())
 

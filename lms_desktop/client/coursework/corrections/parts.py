@@ -1,6 +1,5 @@
 """The parts of an item that can be corrected, and one course's values for them."""
 
-import dataclasses
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
@@ -12,18 +11,14 @@ from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.courses.course import get_material
-from lms_desktop.client.courses.drafts import Draft, find_waiting_edit
+from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.plan import PlanItem, load_plan
-from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.questions import load_questions
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.programming.suites import load_suite
-from lms_desktop.client.quizzes.bank.quiz_drafts import outline, quiz_draft_to_edit
-from lms_desktop.client.quizzes.publishing import settings_to_edit
-from lms_desktop.client.records import LoadedRecord
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import Assignment
@@ -85,7 +80,6 @@ class CopyState:
         values: The item's values, keyed by the field names of `ItemPart`, in a form that can be compared
             between courses.
         work: The assignment or quiz, or None for any other kind of item.
-        is_waiting: It is a draft that an unsynced edit replaces.
     """
 
     course: int
@@ -95,7 +89,6 @@ class CopyState:
     values: Mapping[str, Any]
     work: Coursework | None = None
     rubric: Rubric | None = None
-    is_waiting: bool = False
 
     @property
     def draft(self) -> Draft[Any] | None:
@@ -121,23 +114,22 @@ async def load_copy_state(session: Session, course: int, plan_id: int) -> CopySt
     work = await find_coursework(session, course, plan_id) if item.is_coursework else None
     if work is not None and work.is_quiz:
         return await _load_quiz(session, item, work)
-    content, revision, is_waiting = await _load_content(session, course, item, work)
+    content, revision = await _load_content(session, course, item, work)
     values = asdict(content)
     rubric = None
     if work is not None:
         rubric = await load_rubric(session, course=course, assignment=work.stable_id) or Rubric()
         values["criteria"] = tuple(replace(criterion, scale=UNSCALED) for criterion in rubric.criteria)
         values["suite"] = await load_suite(session, course=course, assignment=work.stable_id)
-    return CopyState(course, item, content, revision, values, work, rubric, is_waiting)
+    return CopyState(course, item, content, revision, values, work, rubric)
 
 
 async def _load_content(
     session: Session, course: int, item: PlanItem, work: Coursework | None
-) -> tuple[PlanContent, int, bool]:
-    """Return the `content`, `revision` and `is_waiting` of a `CopyState`."""
+) -> tuple[PlanContent, int]:
+    """Return the `content` and `revision` of a `CopyState`."""
     if isinstance(item.draft, Draft):
-        waiting = await find_waiting_edit(session, item.draft)
-        return waiting or item.draft.content, 0, waiting is not None
+        return item.draft.content, 0
     if not item.record:
         raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))
     row: Any
@@ -147,19 +139,17 @@ async def _load_content(
         row = await get_section(session, course=course, section=item.record)
     else:
         row = await get_material(session, item.record)
-    return await content_to_edit(session, item.record, row.content), row.revision, False
+    return row.content, row.revision
 
 
 async def _load_quiz(session: Session, item: PlanItem, work: Coursework) -> CopyState:
     if work.quiz_draft is not None:
-        quiz = await quiz_draft_to_edit(session, work.quiz_draft)
-        content = outline(quiz, session.zone)
-        work = dataclasses.replace(work, content=content, quiz_draft=LoadedRecord(work.quiz_draft.row, quiz))
-        settings = quiz.plan.settings
+        settings = work.quiz_draft.content.plan.settings
     else:
         assert work.row is not None
-        content = await content_to_edit(session, work.record, work.content)
-        settings = await settings_to_edit(session, work.row)
+        assert work.row.quiz is not None
+        settings = work.row.quiz
+    content = work.content
     key = await load_questions(session, work)
     values = {
         "title": content.title,

@@ -86,11 +86,6 @@ async def check_edit(session: Session, edit: CopyEdit) -> None:
     ):
         raise InvalidInputError(_("It was changed there meanwhile."), hint=_("Check it, and try again."))
     content = edit.content
-    needs_unsynced_files = edit.correction.after.is_waiting and ItemPart.FILES in edit.parts
-    if current.is_waiting or needs_unsynced_files:
-        raise InvalidInputError(
-            _("This draft has not synced yet."), hint=_("Try again when syncing has finished.")
-        )
     if not isinstance(content, Assignment) or copy.work is None or copy.work.is_quiz:
         return
     criteria = (edit.correction.after if ItemPart.RUBRIC in edit.parts else copy).values["criteria"]

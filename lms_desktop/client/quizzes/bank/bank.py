@@ -21,6 +21,7 @@ from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
 from lms_desktop.school.records import RecordRow
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import decode, encode
 
@@ -180,6 +181,8 @@ class ItemBank:
 
         A revision that deletes a question is kept for as long as an older revision of that question exists.
         """
+        if any(is_tentative(batch.row.position) for batch in self._batches.values()):
+            return  # The newer revision may yet be rejected.
         versions = Counter(
             revision.question for batch in self._batches.values() for revision in batch.revisions
         )

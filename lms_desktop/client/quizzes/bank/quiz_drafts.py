@@ -22,7 +22,6 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, as_input_error
-from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.shared_questions import (
     SharedQuestions,
@@ -69,8 +68,8 @@ async def save_quiz_draft(
     if plan_draft is not None and plan_draft.row.scheduled_at is not None:
         await require_online(session)
     sent = await _save_record(bank, slot, draft, place)
-    if plan_draft is None or not (await session.status()).quorum:
-        return sent  # Two offline edits of a plan draft would conflict. Publishing rebuilds it anyway.
+    if plan_draft is None:
+        return sent
     content = outline(draft, session.zone)
     return await drafts.save_draft(session, course=bank.course, content=content, draft=plan_draft)
 
@@ -99,15 +98,7 @@ async def _save_record(
     if all(entry.plan_id != slot for entry in await bank.session.query(list_plan_entries, bank.course)):
         place = place or Placement()
         await move(bank.session, course=bank.course, items=[slot], section=place.section, before=place.before)
-    sent = await save_record(bank.session, draft, course=bank.course, slot=slot)
-    await remember_edit(bank.session, f"quiz-draft/{bank.course}/{slot}", sent, draft)
-    return sent
-
-
-async def quiz_draft_to_edit(session: Session, record: LoadedRecord[QuizDraft]) -> QuizDraft:
-    """Return the user's last edit of a draft if it is still in the outbox, or else the committed one."""
-    queued = await find_queued_edit(session, f"quiz-draft/{record.row.course}/{record.row.slot}", QuizDraft)
-    return record.content if queued is None else queued[1]
+    return await save_record(bank.session, draft, course=bank.course, slot=slot)
 
 
 async def delete_quiz_draft(
@@ -215,8 +206,8 @@ async def publish_quiz_draft(
             out of this quiz if it is for practice, and otherwise out of the scheduled practice quizzes.
 
     Raises:
-        InvalidInputError: It is invalid or already published. Or there is no quorum, and it is to be
-            scheduled, or has a selection or a plan draft. Or it is a practice quiz that has only
+        InvalidInputError: It is invalid or already published. Or there is no quorum, and an existing
+            schedule would have to change. Or it is a practice quiz that has only
             shared questions, or cannot be compared with a graded quiz.
     """
     plan_draft = await _find_plan_draft(bank, slot)
@@ -233,7 +224,8 @@ async def publish_quiz_draft(
         review.notes.append(_("The shared questions were left out of “{title}”.").format(title=draft.title))
     _require_points(key)
     scheduled_practice = [each for each in shared if each.other.is_practice and each.can_leave_out]
-    if draft.students or scheduled_practice or plan_draft is not None or publish_at is not None:
+    is_scheduled = plan_draft is not None and plan_draft.row.scheduled_at is not None
+    if scheduled_practice or is_scheduled:  # The storage nodes could publish the earlier version meanwhile.
         await require_online(bank.session)
     await _save_record(bank, slot, draft, place)
     if plan_draft is not None:
@@ -267,8 +259,6 @@ def _require_points(key: QuizKey) -> None:
 async def _find_questions_to_protect(
     bank: ItemBank, slot: int, plan: QuizPlan, review: SharingReview
 ) -> list[SharedQuestions]:
-    if plan.settings.practice and await bank.session.uncommitted_ids():
-        await require_online(bank.session)  # A graded quiz that waits in the outbox cannot be compared.
     shared = await find_shared_questions(bank, slot, plan)
     return shared if shared and await review.should_protect(shared) else []
 

@@ -16,13 +16,12 @@ from lms_desktop.assessment.quiz import QuizPlan, plan_questions
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.queued_edits import list_queued_edits
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.publishing import load_draft_questions, load_quiz, load_staff_questions
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan_items import ItemKind
-from lms_desktop.school.quizzes.bank import MAX_REVEALED_IDS, QuizDraft, RevealedQuestions
+from lms_desktop.school.quizzes.bank import MAX_REVEALED_IDS, RevealedQuestions
 from lms_desktop.school.schema import ERASED_HASH
 
 _MAX_NAMED = 10
@@ -171,7 +170,7 @@ async def load_quiz_questions(
 
 
 async def _list_practice_outside_plan(bank: ItemBank) -> list[QuizQuestions]:
-    """Return the practice quizzes that were unpublished, or whose publication waits in the outbox."""
+    """Return the practice quizzes that were unpublished."""
     bank_items = bank.items
 
     def revealed(title: str, ids: Collection[int]) -> QuizQuestions:
@@ -181,11 +180,7 @@ async def _list_practice_outside_plan(bank: ItemBank) -> list[QuizQuestions]:
         )
 
     records = await load_records(bank.session, RevealedQuestions, course=bank.course)
-    quizzes = [revealed(record.content.title, record.content.questions) for record in records]
-    for draft in await list_queued_edits(bank.session, f"quiz-draft/{bank.course}/", QuizDraft):
-        if draft.published_as and draft.plan.settings.practice:
-            quizzes.append(revealed(draft.title, plan_questions(draft.plan, bank_items)))
-    return quizzes
+    return [revealed(record.content.title, record.content.questions) for record in records]
 
 
 async def remember_revealed(bank: ItemBank, title: str, question_ids: Collection[int]) -> None:

@@ -126,7 +126,7 @@ def format_question_count(count: int) -> str:
 
 def notify_saved(context: PageContext, result: WriteResult, message: str) -> None:
     if result.is_pending:
-        context.messages.info(_("Saved on this computer. It will appear when enough computers are on."))
+        context.messages.info(_("Saved on this computer. It will sync when the school network is available."))
     else:
         context.messages.success(message)
 
