@@ -27,6 +27,7 @@ NAMES = (
     "autograde",
     "checking",
     "cluster",
+    "computers_off",
     "demo",
     "exam",
     "failover",

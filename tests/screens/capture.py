@@ -69,6 +69,7 @@ from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
 from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
 from tests.screens.administrator import administrator_screens
+from tests.screens.after_school import after_school_screens
 from tests.screens.attempts import capture_attempt
 from tests.screens.attendance import attendance_screens
 from tests.screens.course import course_screens, school_announcements
@@ -558,6 +559,7 @@ async def capture_all(
                 await report_card_screens(camera, school)
                 await paper_printing_screens(camera, school)
                 await paper_pile_screens(camera, school)
+                await after_school_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

@@ -70,6 +70,13 @@ def test_no_title_is_elided_in_large_window(school: DemoSchool, run: Runner, tmp
     assert not inspector.problems, format_problems(inspector)
 
 
+@pytest.mark.usefixtures("cluster")
+def test_the_tour_without_a_quorum_finds_everything_that_it_saved(school: DemoSchool, run: Runner) -> None:
+    inspector = SmallScreenInspector()
+    run(capture.after_school_screens(inspector, school), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
+
+
 def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner) -> None:
     """Simulate a 1366x768 display at 200% scale."""
     inspector = Inspector()

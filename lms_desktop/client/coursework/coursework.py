@@ -72,6 +72,13 @@ class Coursework:
         return self.row.stable_id if self.row else self.draft.row.stable_id if self.draft else self.plan_id
 
     @property
+    def version(self) -> int:
+        """The record ID of the command that last saved the item, or 0 if it is new."""
+        if self.row:
+            return self.row.revision
+        return self.quiz_draft.row.item if self.quiz_draft else self.record
+
+    @property
     def scheduled_at(self) -> int | None:
         """When the draft will be published, as Unix time in ms."""
         return self.draft.row.scheduled_at if self.draft else None

@@ -235,6 +235,7 @@ class AnnouncementRow(Row):
         readers: How many of the audience have read it.
         audience: The number of enrolled students, or of everyone but the author if it is school-wide.
         can_edit: This person may edit and withdraw it.
+        revision_position: The log index of its current revision.
     """
 
     announcement: int
@@ -252,6 +253,7 @@ class AnnouncementRow(Row):
     readers: int
     audience: int
     can_edit: bool
+    revision_position: int = 0
 
 
 _CAN_EDIT = """CASE WHEN a.course = 0
@@ -279,7 +281,7 @@ SELECT a.*, coalesce(c.title, '') AS course_title, r.content, p.name AS author_n
             - EXISTS (SELECT 1 FROM school_principals q WHERE q.number = a.author AND q.active)
         ELSE (SELECT count(*) FROM school_enrolments e WHERE e.course = a.course AND e.active)
         END AS audience,
-    {_CAN_EDIT} AS can_edit
+    {_CAN_EDIT} AS can_edit, r.position AS revision_position
 FROM school_announcements a
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_people p ON p.person = a.author

@@ -20,6 +20,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.views.courses.form_dialog import notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule
 from lms_desktop.views.editor.editor import ContentEditor
@@ -72,6 +73,7 @@ class AnnouncementCard(Card):
         title = label(item.content.title, "strong", wrap=True)
         badges: list[LayoutItem] = [pill(_("New"), "accent")] if item.new else []
         badges += [pill(_("Unpublished"), "warning")] if item.withdrawn else []
+        badges += [pill(_("Waiting to sync"), "warning")] if is_tentative(item.revision_position) else []
         self._text = ContentLabel(
             context,
             item.course,

@@ -95,6 +95,7 @@ class CourseworkPage(Page):
         self.results: QuizResultTabs | None = None
         self._bank: ItemBank | None = None
         self._needs_new_editor = self._was_saved = False
+        self._is_waiting = False
         self._title = label("", "title", wrap=True)
         self._summary = label("", "muted", wrap=True)
         self._state = pill()
@@ -190,6 +191,7 @@ class CourseworkPage(Page):
             return
         course = await get_course(self.session, work.course)
         data = await EditorData.load(self.session, work) if course.is_staff and not course.archived else None
+        self._is_waiting = work.version in await self.session.uncommitted_ids()
         self._paper_step = await self._find_paper_step(work, course)
         self._bank = self._bank or ItemBank(self.session, work.course)
         if data and work.is_quiz and work.row is None:
@@ -264,6 +266,9 @@ class CourseworkPage(Page):
         self._summary.setText("  ·  ".join([course.content.title, *_list_facts(work, zone)]))
         self._notice.set_message(_find_warning(work, course, data), "warning")
         text, tone = _describe_state(work, zone)
+        if self._is_waiting:
+            text = _("Waiting to sync") if work.row else _("Draft, waiting to sync")
+            tone = "warning"
         self.refresh_after(work.row.availability.transitions if work.row else ())
         self._state.setText(text)
         restyle(self._state, tone=tone)

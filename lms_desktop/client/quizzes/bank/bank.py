@@ -53,6 +53,7 @@ class ItemBank:
 
     Attributes:
         questions: The current questions by ID, oldest first.
+        waiting: The IDs of the questions that the user has changed, and that have yet to sync.
         locale: The course's, as of the last `load`.
     """
 
@@ -61,6 +62,7 @@ class ItemBank:
         self.course = course
         self.locale = NO_LOCALE
         self.questions: dict[int, BankQuestion] = {}
+        self.waiting: set[int] = set()
         self._batches: dict[int, _LoadedBatch] = {}
         self._latest: dict[int, BankRevision] = {}
         self._lock = asyncio.Lock()
@@ -99,6 +101,8 @@ class ItemBank:
             if batches.keys() != self._batches.keys():
                 self._latest, self.questions = await asyncio.to_thread(self._merge, batches)
             self._batches = batches
+            tentative = (batch for batch in batches.values() if is_tentative(batch.row.position))
+            self.waiting = {revision.question for batch in tentative for revision in batch.revisions}
 
     async def _read(self, batch: BankBatch) -> BankRevisions:
         data = await read_blob(self.session, batch.blob) if batch.blob else batch.inline
@@ -181,7 +185,7 @@ class ItemBank:
 
         A revision that deletes a question is kept for as long as an older revision of that question exists.
         """
-        if any(is_tentative(batch.row.position) for batch in self._batches.values()):
+        if self.waiting:
             return  # The newer revision may yet be rejected.
         versions = Counter(
             revision.question for batch in self._batches.values() for revision in batch.revisions

@@ -47,7 +47,7 @@ class QuestionBrowser(QWidget):
             f"{prefix}.questions",
             _("Questions"),
             [
-                Column(_("Question"), lambda row: row.title, tip=lambda row: row.title),
+                Column(_("Question"), self._title, tip=self._title),
                 Column(_("Type"), lambda row: _(row.item.body.LABEL), 130, muted=True),
                 Column(
                     _("Category"),
@@ -85,7 +85,12 @@ class QuestionBrowser(QWidget):
         self.table.row_selected.connect(self._show_preview)
         self._filter()
 
+    def _title(self, row: BankQuestion) -> str:
+        is_waiting = row.question in self._bank.waiting
+        return _("{title} (waiting to sync)").format(title=row.title) if is_waiting else row.title
+
     def refresh(self) -> None:
+        self.table.viewport().update()  # A question that has synced is the same row with another title.
         self.category.replace_items((path, path) for path in self._bank.categories)
         self._filter()
 
