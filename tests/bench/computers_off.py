@@ -44,7 +44,7 @@ async def _switch_off(room: Classroom, name: str) -> None:
 
 
 async def _time_submission(room: Classroom, path: Path) -> float:
-    path.write_text(f"The answer in {path.name}", "utf-8")
+    await asyncio.to_thread(path.write_text, f"The answer in {path.name}", "utf-8")
     started_at = time.perf_counter()
     item = await submit_file(room.students[0], room.assignment, path)
     assert item.code == 0
