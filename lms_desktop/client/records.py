@@ -50,6 +50,7 @@ from lms_desktop.school.records import (
     record_label,
 )
 from lms_desktop.school.schema import AttachedBlob
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.trust.embargo import embargo_id, embargo_secret, wrap_embargoed_key
 from lms_desktop.trust.item_encryption import generate_item_key
 
@@ -65,6 +66,15 @@ class LoadedRecord(Generic[C]):
 
     row: RecordRow
     content: C
+
+
+def version_to_replace(current: RecordRow) -> int | None:
+    """Return the `replaces` argument for an edit of the version that the user sees.
+
+    Naming a version also settles its conflict. One that waits to sync may yet conflict with a colleague's
+    edit that the user has not seen, so it is not named, and the new version inherits any such conflict.
+    """
+    return None if is_tentative(current.position) and not current.conflicting else current.item
 
 
 async def save_record(  # noqa: PLR0913

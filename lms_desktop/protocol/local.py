@@ -496,7 +496,7 @@ class RunQuery(Request[RowsPage]):
 
     name: Annotated[str, Meta(max_length=100)]
     arguments: msgspec.Raw
-    author: int | None = None
+    author: Annotated[int, Meta(ge=0)] | None = None
 
 
 class FetchRows(Request[RowsPage | None]):

@@ -133,7 +133,7 @@ async def test_edits_that_conflict_with_a_colleagues_are_kept_and_reported(
     revisions = await list_revisions(teacher, Assignment, classroom.assignment)
     titles = {row.revision: row.content.title for row in revisions}
     conflicts = await teacher.query(list_edit_conflicts, teacher.person.number, 0)
-    assert [(titles[row.losing_revision], row.title) for row in conflicts] == [
+    assert sorted((titles[row.losing_revision], row.title) for row in conflicts) == [
         ("Mine", "Theirs"),
         ("Mine again", "Theirs"),
     ]

@@ -24,7 +24,7 @@ from lms_desktop.client.grading.grading_list import GradingRow, load_grading_lis
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
-from lms_desktop.client.records import load_records, release_records, save_record
+from lms_desktop.client.records import load_records, release_records, save_record, version_to_replace
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
@@ -221,7 +221,7 @@ async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> N
         raise _changed_by(current.author_name)
     kind = manual_grade_type(edit.item.id)
     content = kind(edit.mark.points, edit.mark.exempt, edit.item.scale)
-    replaces = current.item if current else None
+    replaces = version_to_replace(current) if current else None
     await save_record(
         session, content, course=course, student=edit.student, slot=edit.item.id, replaces=replaces
     )

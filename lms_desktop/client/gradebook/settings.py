@@ -29,10 +29,11 @@ from lms_desktop.client.courses.scheme import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.explanation import format_holiday
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.records import load_record, save_record
+from lms_desktop.client.records import load_record, load_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.tentative import is_tentative
 
 MAX_SKIPPED_DAYS = 180
 """The most consecutive days that a late policy may leave uncounted.
@@ -172,7 +173,7 @@ def check_scheme(scheme: GradingScheme) -> None:
 async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a grading scheme, which changes students' totals at once.
 
-    The user's edits that wait in the outbox are kept, although version `replaces` does not have them.
+    The user's edits that wait in the outbox are kept, even if version `replaces` does not have them.
 
     Raises:
         InvalidInputError: See `check_scheme` and `rebase_scheme`, or a colleague has changed the scheme since
@@ -187,8 +188,10 @@ async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, r
                 _("{name} has just changed the grading scheme.").format(name=saved.row.author_name),
                 hint=_("Press Esc to keep your changes, then reopen the form."),
             )
-        if saved is None or saved.row.item != latest:
-            base = saved.content.scheme if saved else await load_default_scheme(session, course)
+        if saved and is_tentative(saved.row.position):
+            history = await load_records(session, CourseScheme, course=course, history=True)
+            schemes = {record.row.item: record.content.scheme for record in history}
+            base = schemes.get(replaces or 0) or await load_default_scheme(session, course)
             scheme = rebase_scheme(base, scheme, waiting)
     await store_scheme(session, course, scheme, latest)
 

@@ -21,6 +21,7 @@ from lms_desktop.client.records import (
     load_records,
     prepare_save,
     save_record,
+    version_to_replace,
 )
 from lms_desktop.client.report_cards.card_table import report_mark
 from lms_desktop.client.report_cards.drafts import (
@@ -542,7 +543,7 @@ async def _prepare(
     session: Session, sheet: TermSheet, line: TermLine, report: TermReport, edited_at: int
 ) -> BatchWrite:
     address = RecordAddress(sheet.course.course, 0, line.student, sheet.term.id)
-    replaces = line.issued.row.item if line.issued else None
+    replaces = version_to_replace(line.issued.row) if line.issued else None
     encrypt = await prepare_save(session, report, address, replaces, release=False)
 
     def build(command_id: CommandRef) -> RecordSave:

@@ -35,7 +35,7 @@ def test_term_choices_that_an_offline_edit_replaced_are_shown_and_restored(class
         await save_item_rule(ines, course, GradeItemRule(oral, extra_credit=True, term=spring.id))
 
         away = await laptop.restart_offline()
-        book = await load_gradebook(away, course=course)  # It shows no waiting edit.
+        book = await load_gradebook(away, course=course)  # Both forms start from this.
         (work, _oral) = book.items
         first = book.scheme.with_rule(GradeItemRule(work.id, term=autumn.id))
         for scheme in (first, replace(book.scheme, scale=SCALE, missing_as_zero=False)):

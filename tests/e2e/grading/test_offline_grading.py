@@ -156,7 +156,7 @@ def test_category_chosen_after_a_restart_keeps_the_queued_scheme(
     asyncio.run(run())
 
 
-def test_keeping_the_points_replaces_a_rescale_queued_before_a_restart(
+def test_keeping_the_points_builds_on_a_rescale_queued_before_a_restart(
     classroom: Classroom, laptop: Laptop
 ) -> None:
     async def run() -> None:
@@ -171,7 +171,9 @@ def test_keeping_the_points_replaces_a_rescale_queued_before_a_restart(
                 at_home, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
             )
         await laptop.sync()
-        assert await percents(classroom, classroom.students[0]) == [4500], "18 / 40, as previewed"
+        assert await percents(classroom, classroom.students[0]) == [2250], (
+            "the 9 / 10 on screen became 9 / 40"
+        )
         assert await conflict_notices(classroom.instructor) == []
 
     asyncio.run(run())

@@ -33,7 +33,7 @@ def test_forms_show_the_edit_that_waits_and_can_change_it_back(cluster: None, om
 
     forms: dict[str, tuple[str, Any]] = {
         "coursework": ("Old", lambda: open_coursework(omar, assignment)),
-        "section_dialog": ("Week", lambda: edit_item(omar, "Week")),
+        "section_dialog": ("Week", lambda: edit_item(omar, omar.page.plan.items[-1].title)),
         "announcement_dialog": ("Old", open_announcement),
         "course_dialog": ("Science", lambda: trigger_menu_item(omar, "course.more", "Edit course")),
     }
