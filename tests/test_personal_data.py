@@ -50,6 +50,7 @@ OTHER_TABLES = {
     "About the school and its computers": """
         settings access retention terms cohorts cohort_courses unlinked_cohorts tutor_groups machines
         former_guests
+        kits kit_confirmations unvouched_courses
         tokens kit_events epochs checkpoints clock_corrections gateway_periods
         years holidays course_years cohort_years closed_terms card_styles
         class_moves staffing copy_stages roster_checks freed_files""",

@@ -17,7 +17,7 @@ from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.key_rotation import NewestKey, build_staff_change, load_newest_keys
 from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError
 from lms_desktop.client.key_chain import KeyChain, open_key_chain
-from lms_desktop.client.people.recovery_kit import check_recovery_key
+from lms_desktop.client.people.recovery_kit import check_recovery_key, use_kit_hint
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (
@@ -35,6 +35,7 @@ from lms_desktop.school.courses.key_holders import (
     list_staff_access,
 )
 from lms_desktop.school.people.people import AccountRow, get_person_keys, list_accounts
+from lms_desktop.school.people.recovery_kit import get_course_kit, list_kits
 from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey
@@ -56,10 +57,16 @@ class HandOverCourse:
 
 @dataclass(frozen=True, slots=True)
 class _OpenedKeys:
-    """A course's keys. ``recovered`` is None unless a chain is broken, and then has the keys to store."""
+    """A course's keys.
+
+    Attributes:
+        recovered: None unless a chain is broken, and then the keys to store, newest first.
+        kit: The course's recovery key, if it opened them.
+    """
 
     newest: Mapping[int, NewestKey]
     recovered: Sequence[EncryptionKey] | None = None
+    kit: RecoveryKey | None = None
 
 
 async def can_open_keys(session: Session, *, course: int) -> bool:
@@ -109,6 +116,7 @@ async def hand_over(
     successors: Mapping[int, int],
     leaver: int | None = None,
     recovery_key: str = "",
+    earlier_key: str = "",
     on_course_done: Callable[[int, bool], None] = lambda _course, _was_repaired: None,
 ) -> None:
     """Add a successor to the staff of each course, in place of `leaver` if there is one.
@@ -116,6 +124,8 @@ async def hand_over(
     Args:
         successors: A person's ID by course ID. Courses that `leaver` has already left are skipped.
         recovery_key: May be empty unless a course `needs_recovery_key`.
+        earlier_key: The key of a replaced kit. It opens the courses that still wait for the new kit, and the
+            earlier work of one whose confirmation was forged.
         on_course_done: Called with each course's ID, and whether its key chain had to be repaired.
 
     Raises:
@@ -123,12 +133,29 @@ async def hand_over(
         CannotDecryptError: A course needs the recovery key.
         ClientError: A change was rejected or has not committed. The courses before it stay handed over.
     """
-    recovery = await check_recovery_key(session.link, recovery_key) if recovery_key else None
+    kits = [await check_recovery_key(session.link, text) for text in (recovery_key, earlier_key) if text]
     for course, successor in successors.items():
-        command = await _build_hand_over(session, course, successor, leaver, recovery)
-        if command is not None:
-            await _commit(session, command)
-        on_course_done(course, isinstance(command, CourseRepairKeys))
+        keys, staff = await _open_course(session, course, kits)
+        if leaver is not None and all(member.person != leaver for member in staff):
+            on_course_done(course, False)
+            continue
+        staff = _replace_member(staff, leaver, await _load_successor(session, successor))
+        await _change_staff(session, course, keys, staff, kits)
+        on_course_done(course, keys.recovered is not None)
+
+
+async def _change_staff(
+    session: Session,
+    course: int,
+    keys: _OpenedKeys,
+    staff: Sequence[StaffAccessRow],
+    kits: Sequence[RecoveryKey],
+) -> None:
+    """Send the change, and repeat it while there are more recovered keys than one command can hold."""
+    await _commit(session, await _build_change(session, course, keys, staff))
+    while len(keys.recovered or ()) > MAX_RECOVERED_KEYS:
+        keys = await _open_with_kits(session, course, kits)
+        await _commit(session, await _build_change(session, course, keys, staff))
 
 
 async def _commit(session: Session, command: CourseSetStaff) -> None:
@@ -153,35 +180,27 @@ async def change_instructors(
 
     Raises like `hand_over`.
     """
-    keys, staff = await _open_course(session, course, recovery)
+    kits = [recovery] if recovery else []
+    keys, staff = await _open_course(session, course, kits)
     staff = [member for member in staff if member.person not in removed]
     for person in added:
         staff = _replace_member(staff, None, await _load_successor(session, person))
-    await _commit(session, await _build_change(session, course, keys, staff, recovery))
+    await _change_staff(session, course, keys, staff, kits)
 
 
 async def _open_course(
-    session: Session, course: int, recovery: RecoveryKey | None
+    session: Session, course: int, kits: Sequence[RecoveryKey]
 ) -> tuple[_OpenedKeys, list[StaffAccessRow]]:
     # The keys are read before the staff, so nodes reject the command if the staff changes in between.
-    if recovery is None or await can_open_keys(session, course=course):
+    # A second kit may open earlier keys that even a holder lacks.
+    if not kits or (len(kits) == 1 and await can_open_keys(session, course=course)):
         keys = _OpenedKeys(await load_newest_keys(session, course))
     else:
-        keys = await _open_with_kit(session, course, recovery)
+        keys = await _open_with_kits(session, course, kits)
     staff = await session.query(list_staff_access, course)
     if keys.recovered is not None:
         staff = [replace(member, holds_key=False) for member in staff]
     return keys, staff
-
-
-async def _build_hand_over(
-    session: Session, course: int, successor: int, leaver: int | None, recovery: RecoveryKey | None
-) -> CourseSetStaff | None:
-    keys, staff = await _open_course(session, course, recovery)
-    if leaver is not None and all(member.person != leaver for member in staff):
-        return None
-    staff = _replace_member(staff, leaver, await _load_successor(session, successor))
-    return await _build_change(session, course, keys, staff, recovery)
 
 
 async def _build_change(
@@ -189,7 +208,6 @@ async def _build_change(
     course: int,
     keys: _OpenedKeys,
     staff: Sequence[StaffAccessRow],
-    recovery: RecoveryKey | None,
 ) -> CourseSetStaff:
     if not any(member.holds_key and not member.group for member in staff):
         raise InvalidInputError(
@@ -198,9 +216,9 @@ async def _build_change(
             hint=_("First choose Staff on the course's People tab, and give it an instructor."),
         )
     change = await build_staff_change(session, course, keys.newest, staff)
-    if recovery is None or keys.recovered is None:
+    if keys.kit is None:
         return change
-    return _as_repair(session.cluster_id, change, keys.recovered, recovery)
+    return _as_repair(session.cluster_id, change, keys.recovered, keys.kit)
 
 
 async def _load_successor(session: Session, person: int) -> StaffAccessRow:
@@ -224,19 +242,31 @@ def _replace_member(
     return others + [replace(successor, group=group) for group in sorted(groups)]
 
 
-async def _open_with_kit(session: Session, course: int, recovery: RecoveryKey) -> _OpenedKeys:
+async def _open_with_kits(session: Session, course: int, kits: Sequence[RecoveryKey]) -> _OpenedKeys:
     """Open each generation of a course's keys separately, so that a forged one hides no other."""
-    course_chain, course_key = await _open_from_parent(session, course, {1: recovery.encryption})
+    by_public = {kit.encryption.public: kit for kit in kits}
+    (needed,) = await session.query(get_course_kit, course)
+    if needed.encryption not in by_public:
+        raise InvalidInputError(
+            _("This course needs another of the school's recovery kits."),
+            location=(await get_course(session, course)).content.title,
+            hint=use_kit_hint(needed.encryption),
+        )
+    kit_keys = {
+        kit.generation: by_public[kit.encryption].encryption
+        for kit in await session.query(list_kits)
+        if kit.encryption in by_public
+    }
+    course_chain, course_key = await _open_from_parent(session, course, kit_keys)
     newest = {0: course_key}
-    is_broken = course_chain.error is not None
+    is_broken = course_chain.error is not None or len(course_chain.heads) > 1
     current_groups = {row.group for row in await session.query(list_groups, course)}
     for row in await session.query(list_group_ids, course):
         chain, group_key = await _open_from_parent(session, row.group, course_chain.keys)
         is_broken = is_broken or chain.error is not None
         if row.group in current_groups:
             newest[row.group] = group_key
-    # The oldest keys are kept, because a flood of forged generations comes after the genuine ones.
-    return _OpenedKeys(newest, course_chain.heads[-MAX_RECOVERED_KEYS:] if is_broken else None)
+    return _OpenedKeys(newest, course_chain.heads if is_broken else None, by_public[needed.encryption])
 
 
 async def _open_from_parent(
@@ -255,12 +285,15 @@ async def _open_from_parent(
 
 
 def _as_repair(
-    cluster_id: bytes, change: CourseSetStaff, recovered: Sequence[EncryptionKey], recovery: RecoveryKey
+    cluster_id: bytes,
+    change: CourseSetStaff,
+    recovered: Sequence[EncryptionKey] | None,
+    recovery: RecoveryKey,
 ) -> CourseRepairKeys:
     generation = change.generation
     published = CourseKey(cluster_id, change.course, generation.number, generation.public)
     key = published.unwrap(generation.wrapped_for_parent.ciphertext, recovery.encryption)
-    repair = CourseRepairKeys(
-        change.course, generation, change.groups, published.wrap_recovered(key, recovered)
-    )
+    # The oldest keys go first, because a flood of forged generations comes after the genuine ones.
+    wrapped = b"" if recovered is None else published.wrap_recovered(key, recovered[-MAX_RECOVERED_KEYS:])
+    repair = CourseRepairKeys(change.course, generation, change.groups, wrapped)
     return replace(repair, proof=repair.statement(cluster_id).sign(recovery.signing))

@@ -53,7 +53,8 @@ from lms_desktop.school.paper.returned import UnreadScriptRow
 from lms_desktop.school.people.recovery_kit import (
     AdministratorAppoint,
     KitRegister,
-    KitRevoke,
+    KitReplace,
+    KitSuspend,
     list_kit_events,
 )
 from lms_desktop.school.revisions import list_edit_conflicts
@@ -724,7 +725,8 @@ async def _recovery_kit_items(session: Session) -> list[InboxItem]:
     """Tell all staff about the recovery kit's use, so that nobody takes over the school unnoticed."""
     titles = {
         KitRegister.KIND: _("{name} registered the recovery kit"),
-        KitRevoke.KIND: _("{name} revoked the recovery kit"),
+        KitReplace.KIND: _("{name} printed a new recovery kit"),
+        KitSuspend.KIND: _("{name} suspended the recovery kit"),
         AdministratorAppoint.KIND: _("The recovery kit appointed {name} as an administrator"),
     }
     kind = InboxKind.RECOVERY_KIT

@@ -10,7 +10,7 @@ from typing import Any, Final
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.audit.retention import RetentionSet
-from lms_desktop.school.courses.key_holders import CourseRepairKeys
+from lms_desktop.school.courses.key_holders import CourseConfirmKit, CourseRepairKeys
 from lms_desktop.school.gradebook.calendar import YearFinish
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import GuestTokenAdd, MachineUpdate, TokenAdd, list_machines
@@ -23,7 +23,7 @@ from lms_desktop.school.people.people import (
     PersonSetRole,
     get_person,
 )
-from lms_desktop.school.people.recovery_kit import KitRegister, KitRevoke
+from lms_desktop.school.people.recovery_kit import KitRegister, KitReplace, KitSuspend
 from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersClear,
     ClassTeachersSet,
@@ -81,10 +81,12 @@ async def _changes_machine_roles(session: Session, commands: Sequence[MachineUpd
 PASSPHRASE_CONDITIONS: Final[Mapping[type[Command], Condition]] = {
     ClassTeachersClear: _always,
     ClassTeachersSet: _always,
+    CourseConfirmKit: _always,
     CourseRepairKeys: _always,
     GuestTokenAdd: _always,
     KitRegister: _always,
-    KitRevoke: _always,
+    KitReplace: _always,
+    KitSuspend: _always,
     MachineUpdate: _changes_machine_roles,
     PersonAdd: _adds_staff,
     PersonInvite: _resets_staff_or_several,

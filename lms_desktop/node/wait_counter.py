@@ -2,15 +2,18 @@
 
 A day counts once the node has run for an hour and the date has moved on. It also credits the time since the
 last counted day, but only up to a weekend, so setting the clock forward gains little. Counting needs no
-quorum. Losing the counts only makes the waits longer.
+quorum. Losing the counts only makes the waits longer. If the date does not move on, as when a flat battery
+resets the clock at every start, 24 hours of running count as a day.
 
-The folder ``waits`` holds the unfinished counts in one file, and an empty file for each finished count.
+The folder ``waits`` holds the unfinished counts in one file, and an empty file for each finished count. The
+first is padded and written in advance, so that it can be overwritten in place once the disk is full.
 """
 
 import asyncio
 import contextlib
 import logging
 import sqlite3
+import zlib
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, Protocol
@@ -31,7 +34,8 @@ from lms_desktop.school.waits import (
 from lms_desktop.system import filesystem
 
 FOLDER_NAME: Final = "waits"
-COUNTS_FILE: Final = "counts.json"
+COUNTS_FILE: Final = "counts"
+COUNTS_FILE_BYTES: Final = 16_384
 STORAGE_MARKER: Final = "keep-all-files"
 """This file exists on a storage node, and for one waiting period after the node has lost that role."""
 REQUIRED_DAYS: Final = 15
@@ -73,7 +77,9 @@ class DayCount(msgspec.Struct):
             return
         elapsed = now - self.counted_at
         if abs(elapsed) < MIN_DAY_LENGTH_MS:
-            return
+            if self.run_ms < DAY:
+                return
+            elapsed = DAY
         if elapsed > 0:  # A clock that was set back earns nothing, but must not stall the count.
             self.days += 1
             self.credited_ms += min(elapsed, MAX_CREDIT_PER_DAY_MS)
@@ -120,8 +126,9 @@ class WaitCounter:
         self._send = send
         self._counts: dict[str, DayCount] = {}
         with contextlib.suppress(OSError, msgspec.DecodeError):
-            saved = filesystem.read(self._folder / COUNTS_FILE)
-            self._counts = msgspec.json.decode(saved, type=dict[str, DayCount])
+            checksum, _, saved = filesystem.read(self._folder / COUNTS_FILE).rstrip().partition(b" ")
+            if checksum == b"%d" % zlib.crc32(saved):  # A power cut can tear a write in place.
+                self._counts = msgspec.json.decode(saved, type=dict[str, DayCount])
         self._markers = self._list_markers()
         self._unwritten: set[str] = set()
         self._stepped_at = self._saved_at = clock.monotonic_ms()
@@ -177,7 +184,7 @@ class WaitCounter:
         is_storage_node = self._policy.is_storage_node()
         if is_storage_node:
             self._unwritten |= {STORAGE_MARKER} - self._markers
-            if self._counts.pop(STORAGE_MARKER, None):
+            if self._counts.pop(STORAGE_MARKER, None) or STORAGE_MARKER not in self._markers:
                 await self._save()
         if self.keeps_all_files():
             self._markers = await asyncio.to_thread(self._sync_markers)
@@ -201,7 +208,8 @@ class WaitCounter:
         run_ms = min(monotonic_ms - self._stepped_at, MAX_STEP_MS)
         self._stepped_at = monotonic_ms
         if self._policy.is_settled():  # A ledger that is being rebuilt lacks the latest waits.
-            self._counts = {name: count for name, count in self._counts.items() if name in names}
+            kept = {*names, *self._unwritten}
+            self._counts = {name: count for name, count in self._counts.items() if name in kept}
         now = self._clock.utc_ms()
         for name in names:
             count = self._counts.setdefault(name, DayCount(now))
@@ -239,7 +247,15 @@ class WaitCounter:
 
     async def _save(self) -> None:
         self._saved_at = self._clock.monotonic_ms()
-        await asyncio.to_thread(self._write, COUNTS_FILE, msgspec.json.encode(self._counts))
+        await asyncio.to_thread(self._write_counts, msgspec.json.encode(self._counts))
+
+    def _write_counts(self, counts: bytes) -> None:
+        data = (b"%d %s" % (zlib.crc32(counts), counts)).ljust(COUNTS_FILE_BYTES)
+        if not self._write(COUNTS_FILE, data):
+            with contextlib.suppress(OSError), (self._folder / COUNTS_FILE).open("r+b") as file:
+                file.write(data)
+                file.truncate()
+                filesystem.fsync(file)
 
     def _write(self, name: str, data: bytes) -> bool:
         try:

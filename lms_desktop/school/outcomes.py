@@ -62,6 +62,8 @@ class Outcome(IntEnum):
     NOT_KEY_HOLDER = 711
     KIT_NOT_REGISTERED = 720
     KIT_STATE_CHANGED = 721
+    PROVISIONAL_ADMINISTRATOR = 930
+    UNVOUCHED_KEY = 931
     UNKNOWN_MACHINE = 60
     MACHINE_RETIRED = 61
     UNKNOWN_TOKEN = 62
@@ -292,7 +294,14 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.BAD_KEY_PROOF: N_("The new key could not be verified. Start again."),
     Outcome.LAST_ADMINISTRATOR: N_("The school needs at least one administrator. Add another one first."),
     Outcome.KIT_NOT_REGISTERED: N_(
-        "The recovery kit is not registered, or has been revoked. An administrator must register it first."
+        "The recovery kit is not registered, or is suspended. An administrator must register it first."
+    ),
+    Outcome.PROVISIONAL_ADMINISTRATOR: N_(
+        "The recovery kit appointed you recently, so you cannot do this until your waiting period has ended. "
+        "Another administrator can do it now."
+    ),
+    Outcome.UNVOUCHED_KEY: N_(
+        "Someone without access changed this course's keys. Ask an administrator to hand the course over."
     ),
     Outcome.KIT_STATE_CHANGED: N_("The school's accounts changed at the same time. Try again."),
     Outcome.NOT_KEY_HOLDER: N_(

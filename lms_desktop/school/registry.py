@@ -45,6 +45,7 @@ from lms_desktop.school.paper import decisions, placements, print_runs, returned
 from lms_desktop.school.people import (  # noqa: F401
     appearance,
     erasures,
+    old_key_grants,
     passphrases,
     people,
     recovery_kit,

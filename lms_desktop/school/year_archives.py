@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import Role, require_administrator, role_of
+from lms_desktop.school.people.people import Role, require_administrator, require_established, role_of
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import (
     CommandContext,
@@ -164,7 +164,7 @@ def _require_year_name(db: Database, year_id: int) -> str:
     N_("{who} started the waiting period for freeing files of {subject}."),
 )
 def _apply_year_files_free(db: Database, command: YearFilesFree, ctx: CommandContext) -> RuleResult:
-    require_administrator(db, ctx)
+    require_established(db, ctx)
     name = _require_year_name(db, command.year)
     require(is_year_finished(db, command.year), Outcome.YEAR_NOT_FINISHED)
     if earlier := running_wait(db, WaitKind.FREE, command.year):

@@ -469,6 +469,11 @@ class RecoveryKey:
         raise TypeError("Private keys cannot be pickled.")
 
 
+def kit_id(encryption_public: bytes) -> str:
+    """Return the ID that is printed on a recovery kit: the first 64 bits of its public key."""
+    return encryption_public[:8].hex(" ", 2).upper()
+
+
 def _checksum(secret: bytes) -> int:
     return int.from_bytes(tagged_hash(_CHECK_TAG, secret)[:2], "big") >> 4
 

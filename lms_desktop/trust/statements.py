@@ -15,6 +15,7 @@ _PASSPHRASE_CHANGE_TAG = domain_tag("passphrase-change")
 _JOIN_TAG = domain_tag("join")
 _RECOVERY_TAG = domain_tag("restart")
 _KIT_REGISTRATION_TAG = domain_tag("kit-registration")
+_KIT_REPLACEMENT_TAG = domain_tag("kit-replacement")
 _KEY_REPAIR_TAG = domain_tag("key-repair")
 _SNAPSHOT_TAG = domain_tag("snapshot")
 
@@ -64,6 +65,14 @@ def recovery_statement(cluster_id: bytes, author: int, epoch: int, info: FirstMa
 def kit_registration_statement(cluster_id: bytes, state: Record, author: int) -> Statement:
     """Return what the recovery kit signs so that the administrator `author` can register it in `state`."""
     return Statement(tagged_hash(_KIT_REGISTRATION_TAG, cluster_id, encode((state, author))))
+
+
+def kit_replacement_statement(
+    cluster_id: bytes, state: Record, author: int, encryption: bytes, signing: bytes
+) -> Statement:
+    """Return what a new recovery kit with these public keys signs, and the old kit too if it is at hand."""
+    fields = (state, author, encryption, signing)
+    return Statement(tagged_hash(_KIT_REPLACEMENT_TAG, cluster_id, encode(fields)))
 
 
 def key_repair_statement(cluster_id: bytes, repair: bytes) -> Statement:

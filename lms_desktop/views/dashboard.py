@@ -13,8 +13,10 @@ from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.courses.key_rotation import (
     ColleagueApproval,
+    KitApproval,
     approve_colleague,
     list_colleague_approvals,
+    list_kit_approvals,
 )
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import (
@@ -29,6 +31,7 @@ from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
+from lms_desktop.client.people.old_key_grants import OldKeyReview, list_old_key_reviews
 from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
@@ -129,7 +132,7 @@ def _subtitle(*parts: str) -> str:
     return "  ·  ".join(filter(None, parts))
 
 
-Approval = RewrapApproval | ColleagueApproval
+Approval = RewrapApproval | ColleagueApproval | KitApproval | OldKeyReview
 
 
 class DashboardPage(Page):
@@ -216,9 +219,13 @@ class DashboardPage(Page):
         self.context.navigate(Route(name, key, title, item))
 
     async def load_approvals(self) -> Sequence[Approval]:
-        """Return the colleagues and students who wait for the user to restore their access."""
-        colleagues = await list_colleague_approvals(self.session)
-        return (*colleagues, *await self.context.rewrapper.pending_approvals())
+        """Return the questions about access that wait for the user, the most urgent first."""
+        return (
+            *await list_old_key_reviews(self.session),
+            *await list_kit_approvals(self.session),
+            *await list_colleague_approvals(self.session),
+            *await self.context.rewrapper.pending_approvals(),
+        )
 
     def _build_colleague_banner(self, colleague: ColleagueApproval) -> Banner:
         key = f"dashboard.restore_colleague.{colleague.person}"
@@ -237,7 +244,15 @@ class DashboardPage(Page):
         return Banner(text.format(name=colleague.name, courses=courses), "warning", restore_button)
 
     def build_restore_access_banner(self, pending: Approval) -> Banner:
-        """Return a banner asking staff to verify a person who was reset before restoring their access."""
+        """Return a banner that asks staff to verify who gets or keeps access."""
+        # Students never need these dialogs.
+        from lms_desktop.views.machines.recovery_kit import build_kit_banner
+        from lms_desktop.views.people.old_key_grants import build_old_key_banner
+
+        if isinstance(pending, OldKeyReview):
+            return build_old_key_banner(self, pending)
+        if isinstance(pending, KitApproval):
+            return build_kit_banner(self, pending)
         if isinstance(pending, ColleagueApproval):
             return self._build_colleague_banner(pending)
         student = pending.student

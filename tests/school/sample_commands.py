@@ -50,7 +50,7 @@ from lms_desktop.school.courses.courses import (
 )
 from lms_desktop.school.courses.drafts import DraftDelete, DraftSave
 from lms_desktop.school.courses.images import ImageUpload
-from lms_desktop.school.courses.key_holders import CourseRepairKeys, CourseRotateKey
+from lms_desktop.school.courses.key_holders import CourseConfirmKit, CourseRepairKeys, CourseRotateKey
 from lms_desktop.school.courses.materials import (
     Material,
     MaterialArchive,
@@ -124,7 +124,13 @@ from lms_desktop.school.people.people import (
     Role,
     WrappedKeysSet,
 )
-from lms_desktop.school.people.recovery_kit import AdministratorAppoint, KitRegister, KitRevoke, get_kit
+from lms_desktop.school.people.recovery_kit import (
+    AdministratorAppoint,
+    KitRegister,
+    KitReplace,
+    KitSuspend,
+    get_kit,
+)
 from lms_desktop.school.people.roster_checks import RosterCheck
 from lms_desktop.school.quizzes.quizzes import (
     AttemptExtend,
@@ -161,6 +167,7 @@ from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorM
 from lms_desktop.school.waits import WaitCancel, WaitWitness, list_waits
 from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree
 from lms_desktop.school.years import SchoolYear
+from lms_desktop.trust.keyring import RecoveryKey
 from tests.school.discussions.debate import Debate
 from tests.school.sample_records import Diary, Mark, sample_types
 from tests.school.world import (
@@ -213,7 +220,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CourseRotateKey: STAFF,
     CourseRepairKeys: STAFF_AND_ADMINISTRATOR,
     KitRegister: ("administrator",),
-    KitRevoke: ("administrator",),
+    CourseConfirmKit: STAFF,
+    KitReplace: ("administrator",),
+    KitSuspend: ("administrator",),
     AdministratorAppoint: ("kit",),
     PassphraseChange: STAFF,  # Anyone may, but the sample's proof names the instructor.
     CohortCreate: ("administrator",),
@@ -460,7 +469,9 @@ def _build_scenario() -> Scenario:
         CourseArchive(course, True),
         world.make_passphrase_change(instructor, "changed"),
         world.make_registration(),
-        KitRevoke(get_kit(world.db)[0].state),
+        world.make_replacement(RecoveryKey(seed("new kit")[:16])),
+        CourseConfirmKit(course, make_generation(instructor, number=2), group_keys),
+        KitSuspend(get_kit(world.db)[0].state),
         world.make_appointment("nia"),
         world.sign_repair(CourseRepairKeys(course, make_generation(instructor, number=2), group_keys)),
         CourseRotateKey(course, make_generation(instructor, number=2), group_keys),

@@ -2,6 +2,7 @@
 
 import shutil
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -22,6 +23,7 @@ from lms_desktop.school.waits import (
 )
 from lms_desktop.school.year_archives import YearFilesAttach, YearFilesFree, has_listed_files, is_freed
 from lms_desktop.school.years import SchoolYear
+from lms_desktop.system import filesystem
 from tests.school.world import ADMIN, DAY, HOUR, MACHINE_A, World, initial_world, signing_key_for
 from tests.support.async_tests import async_test
 
@@ -264,3 +266,36 @@ def test_attaching_affects_only_the_named_files_of_that_year(school: World) -> N
     school.accept(ADMIN, YearFilesAttach(2, (FILE,)))
     assert is_freed(school.db, FILE)
     assert is_freed(school.db, b"x" * 12)
+
+
+def test_running_time_alone_ends_a_wait_if_the_clock_resets_at_every_start() -> None:
+    count = DayCount(0)
+    for hour in range(30 * 24):
+        assert not count.is_complete
+        count.advance(HOUR, hour % 6 * HOUR)
+    assert count.is_complete
+
+
+@async_test
+async def test_counts_survive_restarts_on_a_full_disk(node: Node) -> None:
+    await node.run(0)
+    witness = free(node.world)
+    with patch.object(filesystem, "write_atomically", side_effect=OSError("full")):
+        for days in (15, 14, 1):
+            assert not node.sent
+            await node.run(days)
+            await node.counter.close()
+            node.boot()
+        await node.run(0)
+    assert node.sent == [witness, witness]
+
+
+@async_test
+async def test_a_torn_count_is_ignored(node: Node) -> None:
+    free(node.world)
+    await node.run(29)
+    path = node.folder / FOLDER_NAME / wait_counter.COUNTS_FILE
+    path.write_bytes(path.read_bytes().replace(b'"credited_ms":2', b'"credited_ms":9'))
+    node.boot()
+    await node.run(0)
+    assert not node.sent

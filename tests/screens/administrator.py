@@ -34,6 +34,8 @@ from lms_desktop.views.machines.machine_dialogs import (
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.machines import SampleQuestionDialog
+from lms_desktop.views.machines.recovery_kit import KitsDialog, NewKitDialog
+from lms_desktop.views.people.old_key_grants import OldKeyGrantsDialog
 from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
 from lms_desktop.views.screen.page import PageContext, Route
@@ -41,6 +43,7 @@ from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.years.calendar_dialog import CalendarDialog
 from tests.screens.data_protection import retention_screens
+from tests.support.kits import SAMPLE_GRANTS, SAMPLE_KITS
 from tests.support.terms import three_terms
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
@@ -166,6 +169,10 @@ async def administrator_screens(
         "terms", window, CalendarDialog(window, context, years_named_by(terms), terms)
     )
     await camera.capture_dialog("access-settings", window, await AccessSettingsDialog.load(window, context))
+    kits = KitsDialog(window, context, SAMPLE_KITS, ["Physics  ·  Omar Haddad"], is_registered=True)
+    await camera.capture_dialog("recovery-kits", window, kits)
+    await camera.capture_dialog("new-kit", window, NewKitDialog(window, context))
+    await camera.capture_dialog("old-passphrase", window, OldKeyGrantsDialog(window, context, SAMPLE_GRANTS))
     await camera.capture_page("backup", window, Route("backup"))
     backups: Any = current_page(window)
     backups.show_state(BACKED_UP)

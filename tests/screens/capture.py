@@ -30,10 +30,11 @@ from lms_desktop.client import dashboard as dashboard_api
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
-from lms_desktop.client.files.printouts import PrintableInvitation, RecoveryKitText
+from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.home_access.pairing import Pairing
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.recovery_kit import build_kit_text
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import my_submissions as history_api
@@ -123,7 +124,7 @@ async def capture_sign_in(camera: Camera, school: DemoSchool) -> None:
     window = open_window(school, "B", camera.size)
     await wait_until_shown(lambda: not window.tasks.running)
     camera.capture("sign-in", window)
-    kit = RecoveryKitText("Harbour School", "", "Ines Dahl", "ines", "", RecoveryKey.generate().text)
+    kit = build_kit_text(RecoveryKey.generate(), "Harbour School", b"", "Ines Dahl", "ines", "")
     dialog = RecoveryKitDialog(window, kit, window.user_data, window.messages)
     dialog.open()
     await wait_until_shown(dialog.isVisible)

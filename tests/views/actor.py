@@ -43,12 +43,12 @@ class Actor:
             self.window.activateWindow()
         return self.window.isActiveWindow()
 
-    def sign_in(self, username: str) -> Actor:
+    def sign_in(self, username: str, passphrase: str = "") -> Actor:
         """Sign in through the form and wait for the first page."""
         view = self.window.sign_in_view
         self.run.until(lambda: view.isVisible() and not self.window.tasks.running)
         view.username.setText(username)
-        view.passphrase.setText(get_demo_person(self.school, username).passphrase)
+        view.passphrase.setText(passphrase or get_demo_person(self.school, username).passphrase)
         view.sign_in_button.click()
         self.settle()
         return self

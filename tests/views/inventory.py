@@ -27,18 +27,24 @@ from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
-from lms_desktop.views.machines.kit_registration import RegisterKitDialog, RevokeKitDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
     ProvisioningDialog,
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.recovery_kit import (
+    KitsDialog,
+    NewKitDialog,
+    RegisterKitDialog,
+    SuspendKitDialog,
+)
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.hand_over import HandOverDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
+from lms_desktop.views.people.old_key_grants import OldKeyGrantsDialog
 from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog
@@ -48,6 +54,7 @@ from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.waiting_changes import WaitingChangesDialog
 from lms_desktop.views.submissions.sync_status import SyncStatusDialog
 from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
+from tests.support.kits import SAMPLE_GRANTS, SAMPLE_KITS
 from tests.views.actor import Actor
 from tests.views.sample_courses import load_course
 
@@ -163,7 +170,13 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         lambda a: AttachYearDialog(a.window, a.page.context, SchoolYear(1, "2026", 1, 2)),
     ),
     "register kit": ("ines", lambda a: RegisterKitDialog(a.window, a.page.context)),
-    "revoke kit": ("ines", lambda a: RevokeKitDialog(a.window, a.page.context)),
+    "kits": (
+        "ines",
+        lambda a: KitsDialog(a.window, a.page.context, SAMPLE_KITS, ["Art"], is_registered=True),
+    ),
+    "new kit": ("ines", lambda a: NewKitDialog(a.window, a.page.context)),
+    "old key": ("ines", lambda a: OldKeyGrantsDialog(a.window, a.page.context, SAMPLE_GRANTS)),
+    "suspend kit": ("ines", lambda a: SuspendKitDialog(a.window, a.page.context)),
     "copy": (
         "omar",
         lambda a: CopyCourseDialog(a.window, a.page.context, load_course(a).row.course, lambda _: None),

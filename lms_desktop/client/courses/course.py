@@ -63,8 +63,8 @@ from lms_desktop.school.courses.materials import (
     list_materials,
 )
 from lms_desktop.school.courses.sections import SectionRow, list_sections
-from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import PersonRow, Role, list_people
+from lms_desktop.school.people.recovery_kit import get_trusted_kit
 from lms_desktop.school.queries import Row
 from lms_desktop.school.report_cards.cards import get_card_course
 from lms_desktop.school.report_cards.class_teachers import list_card_readers
@@ -275,7 +275,8 @@ async def prepare_course(
     session: Session, content: Course, copy_of: int | None = None, *, year: int = 0
 ) -> Callable[[CommandRef], CourseCreate]:
     """Return a function that builds the command of `create_course` for a command ID."""
-    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
+    (kit,) = await session.query(get_trusted_kit, session.person.number)
+    recovery = Recipient(kit.generation, kit.encryption)
     recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
 
     def build(command_id: CommandRef) -> CourseCreate:

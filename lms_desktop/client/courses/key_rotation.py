@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
@@ -25,15 +26,18 @@ from lms_desktop.school.courses.courses import (
     next_generation_number,
 )
 from lms_desktop.school.courses.key_holders import (
+    CourseConfirmKit,
     CourseKeyRow,
     CourseRotateKey,
     StaffAccessRow,
     list_course_keys,
+    list_courses_awaiting_kit,
     list_staff_access,
     list_unsettled_course_keys,
 )
-from lms_desktop.school.machines.lifecycle import get_school, list_epochs
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.recovery_kit import KitStatus, PrintedKitRow, get_course_kit, list_kits
 from lms_desktop.trust.primitives import EncryptionKey
 
 log = logging.getLogger(__name__)
@@ -49,6 +53,14 @@ class ColleagueApproval:
     person: int
     name: str
     key: int
+    courses: tuple[CourseKeyRow, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class KitApproval:
+    """A new recovery kit, and the courses whose keys the user could give to it."""
+
+    kit: PrintedKitRow
     courses: tuple[CourseKeyRow, ...]
 
 
@@ -115,6 +127,39 @@ async def approve_colleague(session: Session, approval: ColleagueApproval) -> No
         await session.send(command, label=_("Course staff"))
 
 
+async def list_kit_approvals(session: Session) -> list[KitApproval]:
+    """Return the current recovery kit if it waits for course keys that the user holds, or an empty list."""
+    courses = tuple(await session.query(list_courses_awaiting_kit, session.person.number))
+    kits = await session.query(list_kits) if courses else ()
+    return [KitApproval(kit, courses) for kit in kits if kit.status is KitStatus.CURRENT]
+
+
+async def approve_kit(session: Session, kit: PrintedKitRow) -> None:
+    """Give `kit` the keys of all the user's waiting courses, of every year. It resumes if repeated.
+
+    Raises:
+        SchoolOfflineError: There is no quorum.
+        InvalidInputError: The named courses failed, for example because of a forged key. The others are done.
+    """
+    failures = []
+    async with session.feature_state(_RotationLock):
+        await settle_outbox(session)
+        for row in await session.query(list_courses_awaiting_kit, session.person.number):
+            try:
+                newest = await load_newest_keys(session, row.course)
+                staff = await session.query(list_staff_access, row.course)
+                change = await build_staff_change(session, row.course, newest, staff, kit)
+                command = CourseConfirmKit(row.course, change.generation, change.groups)
+                await commit(session, await session.send(command, label=_("Confirm the new recovery kit")))
+            except (CannotDecryptError, CommandRejectedError):
+                failures.append(row.title)
+    if failures:
+        raise InvalidInputError(
+            _("The new kit does not open these courses yet: {titles}.").format(titles=", ".join(failures)),
+            hint=_("Try again. If that fails, ask an administrator to hand them over with the old kit."),
+        )
+
+
 def _is_waiting(member: StaffAccessRow) -> bool:
     return member.encryption is not None and not member.holds_key
 
@@ -177,11 +222,16 @@ async def load_next_number(session: Session, previous: int) -> int:
 
 
 async def build_staff_change(
-    session: Session, course: int, newest: Mapping[int, NewestKey], staff: Sequence[StaffAccessRow]
+    session: Session,
+    course: int,
+    newest: Mapping[int, NewestKey],
+    staff: Sequence[StaffAccessRow],
+    new_kit: PrintedKitRow | None = None,
 ) -> CourseSetStaff:
     """Build the keys that follow those of `load_newest_keys`, for the members of `staff` with `holds_key`."""
-    (school,) = await session.query(get_school)
-    course_key = await _next_generation(session, course, 0, newest[0], staff, Recipient(1, school.recovery))
+    kit = new_kit or (await session.query(get_course_kit, course))[0]
+    recovery = Recipient(kit.generation, kit.encryption)
+    course_key = await _next_generation(session, course, 0, newest[0], staff, recovery)
     parent = Recipient(course_key.number, course_key.public)
     group_keys = [
         GroupKeyGeneration(group, await _next_generation(session, course, group, key, staff, parent))

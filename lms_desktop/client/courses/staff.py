@@ -27,9 +27,9 @@ from lms_desktop.school.courses.courses import (
     list_members,
 )
 from lms_desktop.school.courses.key_holders import StaffAccessRow, list_staff_access
-from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys, list_people
+from lms_desktop.school.people.recovery_kit import get_course_kit, get_trusted_kit
 from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command
 
@@ -123,7 +123,8 @@ async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> 
             _("Everyone you chose is waiting to sign in after a reset."),
             hint=_("Also choose someone who can sign in now."),
         )
-    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
+    (kit,) = await session.query(get_course_kit, course)
+    recovery = Recipient(kit.generation, kit.encryption)
     next_number = await load_next_number(session, number)
     generation = create_key_generation(
         session.cluster_id, course, next_number, recipients, recovery, previous, author=session.keys.signing
@@ -152,7 +153,8 @@ async def provision_course(
     Raises like `load_recipients` and `commit`.
     """
     recipients = await load_recipients(session, staff)
-    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
+    (kit,) = await session.query(get_trusted_kit, session.person.number)
+    recovery = Recipient(kit.generation, kit.encryption)
 
     def build(command_id: CommandRef) -> CourseProvision:
         generation = create_key_generation(

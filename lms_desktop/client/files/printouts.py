@@ -59,6 +59,7 @@ class RecoveryKitText:
     created: str
     code: str
     locale: Locale = NO_LOCALE
+    kit_id: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,8 +171,15 @@ def _recovery_kit_blocks(text: RecoveryKitText) -> list[str]:
         _heading(_("Recovery key")),
         _code(text.code),
         _heading(_("School details")),
-        *_table(((_("School"), text.school), (_("School ID"), text.school_id), (_("Created"), text.created))),
-        _heading(_("First administrator")),
+        *_table(
+            (
+                (_("School"), text.school),
+                (_("School ID"), text.school_id),
+                (_("Kit ID"), text.kit_id),
+                (_("Created"), text.created),
+            )
+        ),
+        _heading(_("Administrator")),
         *_table(((_("Name"), text.administrator), (_("Username"), text.username))),
         line(_("The administrator's passphrase was shown once during setup and is not included here.")),
         line(

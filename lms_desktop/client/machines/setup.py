@@ -4,7 +4,6 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
 
@@ -13,11 +12,10 @@ from lms_desktop.client.files import printouts
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people.names import clean_name, sort_name
-from lms_desktop.client.people.recovery_kit import build_registration
+from lms_desktop.client.people.recovery_kit import build_kit_text, build_registration
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
-from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
 from lms_desktop.school.machines.lifecycle import SchoolEdit, get_school
@@ -140,16 +138,7 @@ async def create_school(  # noqa: PLR0913
     except GenesisError as error:
         raise InvalidInputError(str(error), hint=_("Shorten the names and try again.")) from error
     cluster_id = genesis.cluster_id
-    with printout_language(get_locale(locale)):
-        text = printouts.RecoveryKitText(
-            school,
-            cluster_id.hex()[:16],
-            name,
-            username,
-            _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC)),
-            recovery.text,
-            get_locale(locale),
-        )
+    text = build_kit_text(recovery, school, cluster_id, name, username, locale)
     (passphrase, wrapped), _written = await asyncio.gather(
         asyncio.to_thread(
             wrap_with_new_passphrase,

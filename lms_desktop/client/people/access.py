@@ -11,7 +11,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.audit.audit import AuditFilter, AuditRow, list_audit_entries
 from lms_desktop.school.courses.courses import CourseSetGroup, CourseSetStaff
-from lms_desktop.school.courses.key_holders import CourseKeyRow, list_course_keys
+from lms_desktop.school.courses.key_holders import CourseKeyRow, CourseRepairKeys, list_course_keys
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.home_access.gateway import list_examinees
 from lms_desktop.school.limits import MAX_NUMBER
@@ -39,14 +39,15 @@ _GRANTING_COMMANDS = (
     PersonSetActive,
     PersonSetRole,
     CourseSetStaff,
+    CourseRepairKeys,
     CourseSetGroup,
     TokenAdd,
     GuestTokenAdd,
 )
 
 
-class ClearedRestoreNotice(Record):
-    """The local record that the user has dealt with the restore whose epoch started at `timestamp`."""
+class ClearedNotice(Record):
+    """The local record that the user has dealt with the restore or other event at `timestamp`."""
 
     timestamp: int
 
@@ -68,15 +69,15 @@ async def needs_restore_notice(session: Session) -> bool:
         return False
     cleared = None
     with suppress(FileWriteError):
-        cleared = await session.local_autosaves.load(_RESTORE_NOTICE_KEY, ClearedRestoreNotice)
+        cleared = await session.local_autosaves.load(_RESTORE_NOTICE_KEY, ClearedNotice)
     epoch = (await session.query(list_epochs))[-1]
-    return cleared != ClearedRestoreNotice(epoch.timestamp)
+    return cleared != ClearedNotice(epoch.timestamp)
 
 
 async def clear_restore_notice(session: Session) -> None:
     """Hide the notice about the latest restore from the user on this computer. Raises `FileWriteError`."""
     epoch = (await session.query(list_epochs))[-1]
-    await session.local_autosaves.save(_RESTORE_NOTICE_KEY, ClearedRestoreNotice(epoch.timestamp))
+    await session.local_autosaves.save(_RESTORE_NOTICE_KEY, ClearedNotice(epoch.timestamp))
 
 
 def needs_invitation(account: AccountRow) -> bool:

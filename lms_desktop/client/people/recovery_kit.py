@@ -1,12 +1,15 @@
-"""Register and revoke the recovery kit, and appoint an administrator with it.
+"""Replace, register and suspend the recovery kit, and appoint an administrator with it.
 
 The recovery key and the key pairs that are derived from it never leave this process.
 """
 
 import asyncio
+from datetime import UTC, datetime
 from pathlib import Path
 
+from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.link import Link
 from lms_desktop.client.people.names import clean_name, sort_name
@@ -21,6 +24,7 @@ from lms_desktop.client.session import (
 )
 from lms_desktop.client.signin import load_school
 from lms_desktop.i18n import _
+from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.protocol.local import ItemState, Submit
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
@@ -28,9 +32,13 @@ from lms_desktop.school.people.people import PersonRename, list_keys_by_username
 from lms_desktop.school.people.recovery_kit import (
     AdministratorAppoint,
     KitRegister,
-    KitRevoke,
+    KitReplace,
     KitState,
+    KitStatus,
+    KitSuspend,
+    PrintedKitRow,
     get_kit,
+    list_kits,
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
@@ -39,11 +47,13 @@ from lms_desktop.trust.keyring import (
     PersonKeys,
     RecoveryKey,
     generate_passphrase,
+    kit_id,
     wrap_person_keys,
 )
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.statements import (
     kit_registration_statement,
+    kit_replacement_statement,
 )
 from lms_desktop.wire import InvalidDataError
 
@@ -59,15 +69,94 @@ def parse_recovery_key(text: str) -> RecoveryKey:
 
 
 async def check_recovery_key(link: Link, text: str) -> RecoveryKey:
-    """Parse this school's recovery key. Raises `InvalidInputError` if it is mistyped or another school's."""
+    """Parse the key of any kit that this school has had.
+
+    Raises:
+        InvalidInputError: It is mistyped or another school's.
+    """
     recovery = parse_recovery_key(text)
-    (school,) = await link.query(get_school)
-    if recovery.encryption.public != school.recovery:
+    if await _find_kit(link, recovery) is None:
+        (school,) = await link.query(get_school)
         raise InvalidInputError(
             _("This is not the recovery key for {school}.").format(school=school.name),
-            hint=_("Use the key that was printed when this school was set up."),
+            hint=_("Use the key that is printed on this school's recovery kit."),
         )
     return recovery
+
+
+async def check_current_key(link: Link, text: str) -> RecoveryKey:
+    """Like `check_recovery_key`, but accept only the kit that is in effect."""
+    recovery = await check_recovery_key(link, text)
+    (current,) = (kit for kit in await link.query(list_kits) if kit.status is KitStatus.CURRENT)
+    if recovery.encryption.public != current.encryption:
+        raise InvalidInputError(
+            _("This recovery kit has been replaced, or has not taken effect."),
+            hint=use_kit_hint(current.encryption),
+        )
+    return recovery
+
+
+def use_kit_hint(*public_keys: bytes) -> str:
+    """Return the advice to use one of the kits that have these public encryption keys."""
+    return _("Use the recovery kit with the Kit ID {id}.").format(id=" / ".join(map(kit_id, public_keys)))
+
+
+async def _find_kit(link: Link, recovery: RecoveryKey) -> PrintedKitRow | None:
+    kits = await link.query(list_kits)
+    return next((kit for kit in kits if kit.encryption == recovery.encryption.public), None)
+
+
+def build_kit_text(
+    recovery: RecoveryKey, school: str, cluster_id: bytes, name: str, username: str, locale_tag: str
+) -> RecoveryKitText:
+    """Return the sheet of a kit that the administrator `name` prints now."""
+    locale = get_locale(locale_tag)
+    with printout_language(locale):
+        created = _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC))
+    school_id = cluster_id.hex()[:16]
+    return RecoveryKitText(
+        school, school_id, name, username, created, recovery.text, locale, kit_id(recovery.encryption.public)
+    )
+
+
+def build_replacement(
+    cluster_id: bytes, state: KitState, author: int, new: RecoveryKey, old: RecoveryKey | None
+) -> KitReplace:
+    """Build the command with which the administrator `author` replaces the kit."""
+    keys = (new.encryption.public, new.signing.public)
+    statement = kit_replacement_statement(cluster_id, state, author, *keys)
+    return KitReplace(state, *keys, statement.sign(new.signing), statement.sign(old.signing) if old else None)
+
+
+async def prepare_new_kit(session: Session) -> RecoveryKitText:
+    """Generate a kit for `replace_kit`. Nothing is sent. Raises `SchoolOfflineError` without a quorum."""
+    await settle_outbox(session)
+    (school,) = await session.query(get_school)
+    person = session.person
+    return build_kit_text(
+        RecoveryKey.generate(), school.name, session.cluster_id, person.name, person.username, school.locale
+    )
+
+
+async def replace_kit(session: Session, sheet: RecoveryKitText, old: RecoveryKey | None = None) -> KitStatus:
+    """Publish a kit of which the user has a copy. After an error, it is safe to call this again.
+
+    Args:
+        old: The result of `check_current_key`, or None if the old kit is lost.
+
+    Raises:
+        SchoolOfflineError: There is no quorum. The kit may still be published, so the copy must be kept.
+        CommandRejectedError: The user may not replace the kit.
+    """
+    new = RecoveryKey.parse(sheet.code)
+    await settle_outbox(session)
+    if await _find_kit(session.link, new) is None:
+        (kit,) = await session.query(get_kit)
+        command = build_replacement(session.cluster_id, kit.state, session.person.number, new, old)
+        await commit(session, await session.send(command, label=_("New recovery kit")))
+    published = await _find_kit(session.link, new)
+    assert published is not None
+    return published.status
 
 
 def sign_with_kit(cluster_id: bytes, recovery: RecoveryKey, principal: int, command: Command) -> Envelope:
@@ -90,16 +179,16 @@ async def register_kit(session: Session, *, recovery_key: str) -> WriteResult:
         InvalidInputError: The recovery key is mistyped or belongs to another school.
         CommandRejectedError: The user is not an administrator.
     """
-    recovery = await check_recovery_key(session.link, recovery_key)
+    recovery = await check_current_key(session.link, recovery_key)
     (kit,) = await session.query(get_kit)
     command = build_registration(session.cluster_id, recovery, kit.state, session.person.number)
     return await session.send(command, label=_("Register the recovery kit"))
 
 
-async def revoke_kit(session: Session) -> WriteResult:
+async def suspend_kit(session: Session) -> WriteResult:
     """Undo `register_kit`. It needs no recovery key, because the kit may have been lost or stolen."""
     (kit,) = await session.query(get_kit)
-    return await session.send(KitRevoke(kit.state), label=_("Revoke the recovery kit"))
+    return await session.send(KitSuspend(kit.state), label=_("Suspend the recovery kit"))
 
 
 class Appointment:
@@ -171,7 +260,7 @@ async def prepare_appointment(link: Link, *, recovery_key: str, name: str, usern
             taken.
     """
     school = await load_school(link)
-    recovery = await check_recovery_key(link, recovery_key)
+    recovery = await check_current_key(link, recovery_key)
     if (await link.query(get_kit))[0].principal is None:
         raise InvalidInputError(Outcome.KIT_NOT_REGISTERED.message)
     name = clean_name(name)

@@ -19,12 +19,14 @@ from lms_desktop.client.recovery.lost_changes import load_lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.key_holders import list_key_knowers, list_staff_access
+from lms_desktop.school.people.recovery_kit import get_course_kit, get_trusted_kit
 from lms_desktop.school.rollover.provisioning import (
     CopyStage,
     CourseCopyAdvance,
     PendingCopyRow,
     list_pending_copies,
 )
+from lms_desktop.trust.keyring import kit_id
 
 Failures = list[tuple[str, str]]
 """The name of each thing that could not be copied, and the reason."""
@@ -90,8 +92,19 @@ async def load_pending_copies(session: Session, course_id: int = 0) -> list[Pend
             knowers = await session.query(list_key_knowers, row.course)
             holders = await _load_key_holders(session, row.source)
             new_readers = tuple(knower.name for knower in knowers if knower.person not in holders)
+            new_readers += await _name_new_kit(session, row)
             pending.append(PendingCopy(row, user_id in holders, tuple(holders.values()), new_readers))
     return pending
+
+
+async def _name_new_kit(session: Session, row: PendingCopyRow) -> tuple[str, ...]:
+    """Name the new course's kit as a reader, unless it opens the old course or the user trusts it."""
+    (kit,) = await session.query(get_course_kit, row.course)
+    (source_kit,) = await session.query(get_course_kit, row.source)
+    (trusted_kit,) = await session.query(get_trusted_kit, session.person.number)
+    if kit in (source_kit, trusted_kit):
+        return ()
+    return (_("Whoever has the recovery kit {id}").format(id=kit_id(kit.encryption)),)
 
 
 async def _load_key_holders(session: Session, course_id: int) -> dict[int, str]:

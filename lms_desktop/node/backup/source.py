@@ -32,6 +32,7 @@ from lms_desktop.node.storage.segment_format import SEGMENT_SIZE, SegmentCorrupt
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Entry
 from lms_desktop.school.courses.materials import material_manifests
+from lms_desktop.school.people.recovery_kit import backup_kits
 from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.school.year_archives import is_freed
@@ -113,6 +114,7 @@ class LedgerSource:
         index, head, digest, timestamp, self.genesis = row
         genesis = Genesis.parse(self.genesis)
         (epoch,) = db.execute("SELECT max(epoch) FROM school_epochs").fetchone()
+        kits = backup_kits(db)
         (school,) = db.execute("SELECT name FROM school_settings").fetchone()
         machine = db.execute(
             "SELECT number FROM school_principals JOIN school_machines ON machine = number WHERE public = ?",
@@ -151,7 +153,7 @@ class LedgerSource:
             id=random_bytes(layout.ID_BYTES),
             machine=machine[0],
             machine_public=self.key.public,
-            kits=(genesis.recovery_public,),
+            kits=kits,
             epoch=epoch,
             created=now_ms,
             index=index,

@@ -26,7 +26,14 @@ from lms_desktop.school.people.erasures import (
     scheduled_erasures,
     set_erasure_mark,
 )
-from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
+from lms_desktop.school.people.people import (
+    PersonAdd,
+    PersonRename,
+    Role,
+    end_grants,
+    is_established,
+    role_of,
+)
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, RECORD_TYPES, record_label
@@ -130,15 +137,18 @@ def _require_purge_permission(
     Administrators may erase anything. Machines may erase ended device grants and entries that are scheduled
     for erasure. Staff may erase the extensions and exemptions of their own courses.
     """
+    refusal = Outcome.NOT_ADMINISTRATOR
     if not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR:
-        return
-    require(command.person is None, Outcome.NOT_ADMINISTRATOR)
+        if is_established(db, ctx.author):
+            return
+        refusal = Outcome.PROVISIONAL_ADMINISTRATOR
+    require(command.person is None, refusal)
     if is_automatic:
         due = {*ended_grant_entries(db, ctx.timestamp), *scheduled_erasures(db)}
         require(due.issuperset(command.entries), Outcome.NOT_ADMINISTRATOR)
     else:
         overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
-        require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
+        require(len(overrides) == len(command.entries), refusal)
 
 
 def _require_erasable(entries: Sequence[int], ctx: CommandContext) -> _ErasedForms:

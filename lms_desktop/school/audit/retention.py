@@ -10,7 +10,7 @@ from lms_desktop.school.deadlines import add_months, to_local
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.erasures import erased_username
-from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, require_administrator
+from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, require_established
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, rule
 from lms_desktop.school.schema import Command, Database, Timestamp, Trait
@@ -39,7 +39,7 @@ CREATE TABLE IF NOT EXISTS school_retention (id INTEGER PRIMARY KEY, months INTE
     N_("{who} changed the retention period. Months: {subject}"),
 )
 def _apply_retention_set(db: Database, command: RetentionSet, ctx: CommandContext) -> RuleResult:
-    require_administrator(db, ctx)
+    require_established(db, ctx)
     months = command.months
     db.execute("INSERT OR REPLACE INTO school_retention VALUES (1, ?)", (months,))
     return RuleResult((months,), Changes.SCHOOL | Changes.PEOPLE, count=int(months > 0), subject=str(months))

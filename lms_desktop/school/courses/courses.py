@@ -20,6 +20,7 @@ from lms_desktop.school.machines.lifecycle import EpochRow, list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, key_generation_of, role_of
+from lms_desktop.school.people.recovery_kit import get_course_kit, has_taken_effect
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
@@ -75,7 +76,7 @@ class KeyGeneration(Record):
     Attributes:
         number: Starts at 1, and then follows `next_generation_number`.
         staff: The private key, wrapped for each staff member.
-        wrapped_for_parent: The private key, wrapped for the school's recovery key (always generation 1) or,
+        wrapped_for_parent: The private key, wrapped for a generation of the school's recovery kit or,
             for a group, for the current course key.
         predecessor: The previous private key, encrypted under this one. None exactly when `number` is 1.
         signature: The author's `CourseKey.sign`. Only paired devices check it.
@@ -215,6 +216,9 @@ CREATE TABLE IF NOT EXISTS school_groups (
     position INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_groups_course ON school_groups (course);
+CREATE TABLE IF NOT EXISTS school_unvouched_courses (
+    course INTEGER PRIMARY KEY -- its key was changed by someone who was no holder, without the recovery kit
+);
 CREATE TABLE IF NOT EXISTS school_key_generations (
     owner INTEGER NOT NULL,
     generation INTEGER NOT NULL,
@@ -440,9 +444,9 @@ def _check_generation(db: Database, generation: KeyGeneration, previous: int, pa
         require(holder.wrapped_key.key == key and signing is not None, Outcome.WRONG_KEY)
 
 
-def _check_course_key(db: Database, generation: KeyGeneration, previous: int) -> None:
+def _check_course_key(db: Database, generation: KeyGeneration, previous: int, kit: int) -> None:
     """Validate a course key generation, which needs at least one holder."""
-    _check_generation(db, generation, previous, 1)
+    _check_generation(db, generation, previous, kit)
     require(generation.staff, Outcome.STAFF_MISMATCH)
 
 
@@ -510,7 +514,9 @@ def apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext
     require(role is not Role.STUDENT, Outcome.NOT_STAFF)
     staff = tuple(holder.person for holder in command.generation.staff)
     require(role is Role.ADMINISTRATOR or ctx.author in staff, Outcome.STAFF_MISMATCH)
-    _check_course_key(db, command.generation, 0)
+    kit = command.generation.wrapped_for_parent.key
+    require(has_taken_effect(db, kit), Outcome.WRONG_GENERATION)
+    _check_course_key(db, command.generation, 0, kit)
     year_id = resolve_year(db, command.year, ctx.timestamp)
     course = add_first_revision(db, command.content, ctx)
     insert(
@@ -595,11 +601,27 @@ def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandCont
     N_("{who} tried to change a course's staff."),
     N_("{who} updated the staff of “{course}” ({people}) and rotated its keys."),
 )
-def apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandContext) -> RuleResult:
-    """Store the next key generation of a course and of each of its groups, or reject the command."""
+def _apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandContext) -> RuleResult:
+    sql = f"""SELECT 1 FROM school_staff s
+        WHERE s.course = ? AND s.person = ? AND s."group" = 0 AND {HOLDS_KEY_SQL}"""
+    was_holder = db.execute(sql, (command.course, ctx.author)).fetchone()
+    result = change_course_keys(db, command, ctx)
+    if not was_holder:
+        db.execute("INSERT OR IGNORE INTO school_unvouched_courses VALUES (?)", (command.course,))
+    return result
+
+
+def change_course_keys(
+    db: Database, command: CourseSetStaff, ctx: CommandContext, new_kit: int | None = None
+) -> RuleResult:
+    """Store the next key generation of a course and of each of its groups, or reject the command.
+
+    The course keeps its recovery kit, unless `new_kit` gives the generation of another.
+    """
     previous = _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
-    _check_course_key(db, command.generation, previous)
+    kit = new_kit or get_course_kit(db, command.course)[0].generation
+    _check_course_key(db, command.generation, previous, kit)
     number = command.generation.number
     staff = command.generation.members
     groups = {row[0]: row[2] for row in db.execute(_GROUPS, (command.course,))}

@@ -7,20 +7,22 @@ the staff with the same working personal keys. Whoever knows it can read new wor
 
 from typing import Annotated, Any
 
+from msgspec.structs import replace
+
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
     HOLDS_KEY_SQL,
     IS_GROUP_IN_USE_SQL,
     CourseSetStaff,
-    apply_course_set_staff,
+    change_course_keys,
 )
 from lms_desktop.school.encrypted_items import is_provisional_key, provisional_key_sql
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
-from lms_desktop.school.people.recovery_kit import require_recovery_signature
+from lms_desktop.school.people.recovery_kit import FIRST_KIT, current_kit, get_course_kit
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.rules import CommandContext, RuleResult, require, rule
+from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, rule
 from lms_desktop.school.schema import Database, length_range
 from lms_desktop.trust.primitives import AEAD_OVERHEAD, SEED_BYTES, SIGNATURE_BYTES
 from lms_desktop.trust.statements import (
@@ -40,11 +42,19 @@ class CourseRotateKey(CourseSetStaff):
     """
 
 
+class CourseConfirmKit(CourseSetStaff):
+    """Rotate like `CourseRotateKey`, and wrap the new key for the current recovery kit (key holders).
+
+    Nothing else changes a course's kit, and apps never send it without asking.
+    """
+
+
 class CourseRepairKeys(CourseSetStaff):
-    """Set the staff of a course whose key chain is broken, and make its earlier keys available again.
+    """Set the staff of a course with its recovery kit, and repair its key chain if that is broken.
 
     Attributes:
         recovered: The output of `CourseKey.wrap_recovered`. Group keys follow from these course keys.
+            It is empty if the chain is whole.
         proof: The recovery kit's signature of `statement`. Without it, whoever forged a key could
             declare it repaired, and apps would rewrap earlier work for it.
     """
@@ -188,6 +198,23 @@ def list_unsettled_course_keys(db: Database, person: int = 0) -> list[CourseKeyR
     return _select_course_keys(db, where)
 
 
+@query
+def list_courses_awaiting_kit(db: Database, person: int = 0) -> list[CourseKeyRow]:
+    """Return the courses of all years, by title, that the current recovery kit does not open yet.
+
+    Unless `person` is 0, only those whose key they hold are returned.
+    """
+    kit = current_kit(db).generation
+    if kit == FIRST_KIT:
+        return []
+    where = f"""{kit:d} <> (SELECT g.parent_generation FROM school_key_generations g
+        WHERE g.owner = c.course AND g.generation = c.generation)"""
+    if person:
+        where += f""" AND c.course IN (SELECT s.course FROM school_staff s
+            WHERE s.person = {person:d} AND s."group" = 0 AND {HOLDS_KEY_SQL})"""
+    return _select_course_keys(db, where)
+
+
 def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
     def key_state(row: dict[str, Any]) -> dict[str, Any]:
         return {
@@ -210,6 +237,28 @@ def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
     N_("{who} rotated the keys of “{course}”."),
 )
 def _apply_course_rotate_key(db: Database, command: CourseRotateKey, ctx: CommandContext) -> RuleResult:
+    _require_same_holders(db, command, ctx)
+    return change_course_keys(db, command, ctx)
+
+
+@rule(
+    CourseConfirmKit,
+    726,
+    N_("{who} tried to give a course's keys to a new recovery kit."),
+    N_("{who} gave the keys of “{course}” to the new recovery kit."),
+)
+def _apply_course_confirm_kit(db: Database, command: CourseConfirmKit, ctx: CommandContext) -> RuleResult:
+    _require_same_holders(db, command, ctx)
+    # An administrator could otherwise forge a key, confirm her own kit, and declare the forgery repaired.
+    sql = "SELECT 1 FROM school_unvouched_courses WHERE course = ?"
+    require_no_row(db, Outcome.UNVOUCHED_KEY, sql, (command.course,))
+    kit = current_kit(db).generation
+    result = change_course_keys(db, command, ctx, kit)
+    db.execute("INSERT OR REPLACE INTO school_kit_confirmations VALUES (?, ?)", (ctx.author, kit))
+    return result
+
+
+def _require_same_holders(db: Database, command: CourseSetStaff, ctx: CommandContext) -> None:
     require(ctx.author in list_key_holders(db, command.course), Outcome.NOT_STAFF)
     generations = {rotation.group: rotation.generation for rotation in command.groups}
     generations[0] = command.generation
@@ -220,18 +269,22 @@ def _apply_course_rotate_key(db: Database, command: CourseRotateKey, ctx: Comman
     }
     current = {(row.group, row.person, row.holds_key) for row in list_staff_access(db, command.course)}
     require(proposed == current, Outcome.STAFF_MISMATCH)
-    return apply_course_set_staff(db, command, ctx)
 
 
 @rule(
     CourseRepairKeys,
     723,
     N_("{who} tried to repair a course's keys."),
-    N_("{who} repaired the keys of “{course}” with the recovery kit, and updated its staff ({people})."),
+    N_("{who} updated the staff of “{course}” with the recovery kit."),
+    N_("{who} repaired the keys of “{course}” with the recovery kit, and updated its staff."),
 )
 def _apply_course_repair_keys(db: Database, command: CourseRepairKeys, ctx: CommandContext) -> RuleResult:
-    require_recovery_signature(db, command.statement(ctx.cluster_id), command.proof)
-    result = apply_course_set_staff(db, command, ctx)
+    statement = command.statement(ctx.cluster_id)
+    kits = get_course_kit(db, command.course)
+    require(kits, Outcome.UNKNOWN_COURSE)
+    require(statement.is_signed_by(kits[0].signing, command.proof), Outcome.BAD_KEY_PROOF)
+    result = replace(change_course_keys(db, command, ctx), count=int(bool(command.recovered)))
+    db.execute("DELETE FROM school_unvouched_courses WHERE course = ?", (command.course,))
     for owner in (command.course, *(row.group for row in list_group_ids(db, command.course))):
         db.execute("UPDATE school_key_generations SET is_repaired = 1 WHERE owner = ?", (owner,))
     db.execute(

@@ -17,7 +17,13 @@ from lms_desktop.school.machines.machines import (
     retire_machine,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import Role, register_person_keys, require_administrator
+from lms_desktop.school.people.people import (
+    Role,
+    register_person_keys,
+    require_administrator,
+    require_established,
+)
+from lms_desktop.school.people.recovery_kit import add_first_kit, set_separate_copy
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
@@ -177,8 +183,6 @@ CREATE TABLE IF NOT EXISTS school_settings (
     cluster_id BLOB NOT NULL,
     name TEXT NOT NULL,
     zone TEXT NOT NULL,
-    recovery BLOB NOT NULL,
-    recovery_signing BLOB NOT NULL,
     rules_version INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     student_pins INTEGER NOT NULL,
@@ -229,7 +233,7 @@ def _apply_rules_upgrade(db: Database, command: RulesUpgrade, ctx: CommandContex
     if signer is not None and signer.kind is PrincipalKind.MACHINE:
         require(command.version <= common_rules_version(db, ctx.timestamp), Outcome.INVALID_RULES_VERSION)
     else:
-        require_administrator(db, ctx)
+        require_established(db, ctx)
     require(command.version == active_rules_version(db) + 1, Outcome.INVALID_RULES_VERSION)
     db.execute("UPDATE school_settings SET rules_version = ?", (command.version,))
     return RuleResult((command.version,), Changes.SCHOOL, count=command.version)
@@ -356,6 +360,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
             (info.host, info.port, info.files_port, info.incarnation, command.machine),
         )
     restart_waits(db, ctx)
+    set_separate_copy(db, ctx, is_separate=is_new and not command.retained_machines)
     insert(
         db,
         "school_epochs",
@@ -424,8 +429,6 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
         cluster_id=genesis.cluster_id,
         name=genesis.school,
         zone=genesis.zone,
-        recovery=genesis.recovery_public,
-        recovery_signing=genesis.recovery_signing_public,
         rules_version=genesis.rules_version,
         timestamp=timestamp,
         student_pins=0,
@@ -445,6 +448,7 @@ def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
         position=1,
     )
     register_person_keys(db, person, administrator.signing_public, administrator.encryption_public, timestamp)
+    add_first_kit(db, genesis, timestamp)
     machine = add_machine(db, genesis.machine, storage_node=True, token=None, timestamp=timestamp)
     insert(
         db,
@@ -508,7 +512,6 @@ class SchoolRow(Row):
     """The school's identity and settings (see `SchoolEdit`).
 
     Attributes:
-        recovery: The public recovery key.
         rules_version: The version in force.
         epoch: Starts at 1 and increases with each disaster recovery.
     """
@@ -516,7 +519,6 @@ class SchoolRow(Row):
     cluster_id: bytes
     name: str
     zone: str
-    recovery: bytes
     student_pins: bool
     safety_message: str
     sort_by_surname: bool

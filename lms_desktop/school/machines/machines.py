@@ -13,7 +13,7 @@ from msgspec.structs import astuple, replace
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import require_administrator
+from lms_desktop.school.people.people import require_administrator, require_established
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
@@ -206,6 +206,7 @@ def require_unused_curve_key(db: Database, curve: bytes) -> None:
     N_("{who} created the provisioning file “{subject}” for {machines}."),
 )
 def _apply_token_add(db: Database, command: TokenAdd, ctx: CommandContext) -> RuleResult:
+    require_established(db, ctx)
     token = _add_token(db, command, command.uses, ctx)
     return RuleResult((token,), Changes.MACHINES, count=command.uses, subject=command.label)
 
@@ -430,6 +431,8 @@ def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandCont
     storage_node = not command.retire and (
         was_storage_node if command.storage_node is None else command.storage_node
     )
+    if command.retire or storage_node != was_storage_node:
+        require_established(db, ctx)
     if was_storage_node and not storage_node:
         require(
             select_int(db, "SELECT count(*) FROM school_machines WHERE storage_node") > 1,

@@ -12,6 +12,7 @@ from lms_desktop.school.people.people import (
     Role,
     WrappedKeysBytes,
     close_invitations_from,
+    close_tokens_from,
     keep_wrapped_keys,
     register_person_keys,
 )
@@ -76,4 +77,5 @@ def _apply_passphrase_change(db: Database, command: PassphraseChange, ctx: Comma
         (keys.wrapped, keys.earlier_keys, first_key, ctx.author),
     )
     close_invitations_from(db, ctx.author, ctx, roles=(Role.ADMINISTRATOR, Role.INSTRUCTOR))
-    return RuleResult((ctx.author, key), Changes.PEOPLE, person=ctx.author)
+    changes = Changes.PEOPLE | close_tokens_from(db, ctx.author)
+    return RuleResult((ctx.author, key), changes, person=ctx.author)

@@ -47,7 +47,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
-from lms_desktop.school.waits import cancel_waits_by
+from lms_desktop.school.waits import WaitKind, cancel_waits_by, running_wait
 from lms_desktop.school.years import course_finished_sql
 from lms_desktop.trust.primitives import is_valid_encryption_key
 from lms_desktop.trust.statements import (
@@ -237,6 +237,22 @@ def require_administrator(db: Database, ctx: CommandContext) -> None:
     require(role_of(db, ctx.author) is Role.ADMINISTRATOR, Outcome.NOT_ADMINISTRATOR)
 
 
+def is_established(db: Database, person: int) -> bool:
+    """Return whether a person is an administrator whom the recovery kit has not recently appointed."""
+    return role_of(db, person) is Role.ADMINISTRATOR and not running_wait(db, WaitKind.PROBATION, person)
+
+
+def require_established(db: Database, ctx: CommandContext) -> None:
+    """Reject a command with which a stolen kit could destroy data or keep the administrators from acting."""
+    require_administrator(db, ctx)
+    require(is_established(db, ctx.author), Outcome.PROVISIONAL_ADMINISTRATOR)
+
+
+def _protect_administrators(db: Database, ctx: CommandContext, *affected_roles: Role) -> None:
+    if Role.ADMINISTRATOR in affected_roles:
+        require_established(db, ctx)
+
+
 def end_grants(db: Database, column: Literal["person", "public", "kind"], value: int | bytes) -> None:
     """Revoke the paired devices that have `value` in `column`, and delete the keys wrapped for them."""
     sql = f"UPDATE school_devices SET expires = 0, label = '', wrapped = x'', pins = x'' WHERE {column} = ?"
@@ -295,16 +311,19 @@ def _close_credentials_from(db: Database, author: int, ctx: CommandContext) -> C
     """Close the invitations and join tokens with which `author`, or a thief of their key, could return.
 
     Their waiting changes are cancelled too.
-    The token of a guest room stays valid, because the room's computers need it at every boot.
     """
     close_invitations_from(db, author, ctx)
+    return Changes.PEOPLE | close_tokens_from(db, author) | cancel_waits_by(db, author)
+
+
+def close_tokens_from(db: Database, author: int) -> Changes:
+    """Revoke a person's join tokens, except those of guest rooms, whose computers need them at every boot."""
     tokens = db.execute(
         "UPDATE school_principals SET active = 0 "
         "WHERE active AND number IN (SELECT token FROM school_tokens WHERE author = ? AND uses NOT NULL)",
         (author,),
     )
-    changes = Changes.PEOPLE | cancel_waits_by(db, author)
-    return changes | Changes.MACHINES if tokens.rowcount else changes
+    return Changes.MACHINES if tokens.rowcount else Changes.NOTHING
 
 
 def keep_wrapped_keys(db: Database, person: int) -> None:
@@ -349,6 +368,7 @@ def _apply_wrapped_keys_set(db: Database, command: WrappedKeysSet, ctx: CommandC
 )
 def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
+    _protect_administrators(db, ctx, command.role)
     require_unused_signing_key(db, command.invitation)
     person = add_principal(db, PrincipalKind.PERSON, None)
     insert(
@@ -382,6 +402,7 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
 def _apply_person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> RuleResult:
     """Revoke the person's keys at once, even if the account is deactivated."""
     _require_inviter(db, command.person, ctx)
+    _protect_administrators(db, ctx, role_of(db, command.person))
     if role_of(db, ctx.author) is not Role.ADMINISTRATOR:
         _require_no_exam_elsewhere(db, command.person, ctx)
     if role_of(db, command.person) is Role.ADMINISTRATOR:
@@ -485,6 +506,7 @@ def set_account_active(db: Database, command: PersonSetActive, ctx: CommandConte
     The person's encryption key is withdrawn while they are inactive. A revoked key does not return.
     """
     require_administrator(db, ctx)
+    _protect_administrators(db, ctx, role_of(db, command.person))
     if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
         _require_other_administrator(db, command.person)
     db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
@@ -527,6 +549,7 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
     require_administrator(db, ctx)
     role = Role(command.role)
     old_role = role_of(db, command.person)
+    _protect_administrators(db, ctx, role, old_role)
     if old_role is Role.ADMINISTRATOR and role is not old_role:
         _require_other_administrator(db, command.person)
     if role is Role.STUDENT:
@@ -573,6 +596,8 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
 )
 def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
+    if command.person != ctx.author:
+        _protect_administrators(db, ctx, role_of(db, command.person))
     require_not_returned(db, command.person, command.departure)
     row = require_row(
         db,

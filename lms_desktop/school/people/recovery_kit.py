@@ -1,20 +1,30 @@
-"""The recovery kit as a signer, with which a school that has lost its administrators appoints a new one.
+"""The school's recovery kits: replacing one, suspending it, and appointing an administrator with it.
 
-The genesis record has the kit's public signing key. The kit can be the author of a command only while it is
-registered: set-up registers it, and an administrator can revoke it. Each command here names the `KitState`
+The first kit comes from the genesis record. The current kit can be the author of a command only while it is
+registered: set-up registers it, and an administrator can suspend it. Each command here names the `KitState`
 that it was made for and advances that state, so it cannot be replayed, even after a backup is restored.
+
+A thief may have either the kit or an administrator's key. Either one alone therefore displaces the other only
+after a waiting period (ADR 0093).
 """
 
+from enum import IntEnum
+
 from lms_desktop.i18n import N_
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import (
     PersonName,
+    PersonSetActive,
     Role,
     SortName,
     WrappedKeysBytes,
     erase_names,
+    is_established,
     register_person_keys,
     require_administrator,
+    require_established,
+    set_account_active,
 )
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
@@ -28,16 +38,38 @@ from lms_desktop.school.rules import (
     next_principal_id,
     register_tables,
     require,
+    require_no_row,
     require_unused_signing_key,
     rule,
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Number, PublicKey, Signature, Username
+from lms_desktop.school.waits import (
+    WAIT_CHANGES,
+    WaitKind,
+    WaitRow,
+    cancel_wait,
+    list_waits,
+    register_wait_kind,
+    start_wait,
+)
+from lms_desktop.trust.genesis import FIRST_ADMINISTRATOR, Genesis
 from lms_desktop.trust.primitives import is_valid_encryption_key
-from lms_desktop.trust.statements import Statement, kit_registration_statement
+from lms_desktop.trust.statements import kit_registration_statement, kit_replacement_statement
 from lms_desktop.wire import Count, Record
 
 MAX_EVENTS_PER_KIND = 10
+FIRST_KIT = 1
+"""The generation of the kit in the genesis record. That of a later kit is its principal ID."""
+
+
+class KitStatus(IntEnum):
+    """Exactly one kit is current, and at most one is pending."""
+
+    PENDING = 0
+    CURRENT = 1
+    REPLACED = 2
+    CANCELLED = 3
 
 
 class KitState(Record):
@@ -46,7 +78,7 @@ class KitState(Record):
     Attributes:
         first_id: The `EpochRow.first_id` of the current epoch, which identifies it even if one backup is
             restored twice.
-        counter: The number of registrations, revocations and appointments so far.
+        counter: The number of registrations, suspensions, replacements and appointments so far.
     """
 
     first_id: Number
@@ -57,7 +89,7 @@ INITIAL_KIT_STATE = KitState(first_id=1, counter=0)
 
 
 class KitRegister(Command):
-    """Let the recovery kit appoint administrators and restore backups (administrators).
+    """Let the recovery kit appoint administrators and restore backups (established administrators).
 
     Attributes:
         proof: The kit's signature of `kit_registration_statement`. It shows that the administrator has the
@@ -68,10 +100,29 @@ class KitRegister(Command):
     proof: Signature
 
 
-class KitRevoke(Command):
-    """Revoke the registration of the recovery kit (administrators). The kit can still decrypt."""
+class KitSuspend(Command):
+    """End the kit's registration, and deactivate all provisional administrators (established administrators).
+
+    The kit can still decrypt.
+    """
 
     state: KitState
+
+
+class KitReplace(Command):
+    """Add a recovery kit, and cancel any pending one (administrators).
+
+    Attributes:
+        proof: The new kit's signature of `kit_replacement_statement`.
+        old_proof: The current kit's signature of the same. Without it, or if the author is provisional, the
+            new kit is pending for a waiting period.
+    """
+
+    state: KitState
+    encryption: PublicKey
+    signing: PublicKey
+    proof: Signature
+    old_proof: Signature | None
 
 
 class AdministratorAppoint(Command):
@@ -95,13 +146,24 @@ class KitRow(Row):
     """The registration of the recovery kit.
 
     Attributes:
-        principal: The ID under which the kit signs, or None if it is unregistered or revoked.
+        principal: The ID under which the kit signs, or None if it is unregistered or suspended.
         next_principal: The ID that an appointed administrator would get.
     """
 
     state: KitState
     principal: int | None
     next_principal: int
+
+
+class PrintedKitRow(Row):
+    """A recovery kit's public keys, and who printed it when."""
+
+    generation: int
+    encryption: bytes
+    signing: bytes
+    status: KitStatus
+    author_name: str
+    timestamp: int
 
 
 class KitEventRow(Row):
@@ -114,33 +176,111 @@ class KitEventRow(Row):
 
 
 register_tables("""
+CREATE TABLE IF NOT EXISTS school_kits (
+    generation INTEGER PRIMARY KEY,
+    encryption BLOB NOT NULL UNIQUE,
+    signing BLOB NOT NULL,
+    status INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    no_probation_until INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX IF NOT EXISTS school_kits_status ON school_kits (status);
+CREATE TABLE IF NOT EXISTS school_kit_confirmations (
+    person INTEGER PRIMARY KEY,
+    kit INTEGER NOT NULL -- the newest kit to which the person has given a course
+);
 CREATE TABLE IF NOT EXISTS school_kit_events (
     counter INTEGER PRIMARY KEY,
     kind INTEGER NOT NULL,
-    kit INTEGER NOT NULL,
     person INTEGER NOT NULL,
     timestamp INTEGER NOT NULL
 );
 """)
 
 
-def require_recovery_signature(db: Database, statement: Statement, signature: bytes) -> None:
-    """Reject the command unless the recovery kit signed `statement`. The kit need not be registered."""
-    require(statement.is_signed_by(_kit_signing_key(db), signature), Outcome.BAD_KEY_PROOF)
+def add_first_kit(db: Database, genesis: Genesis, timestamp: int) -> None:
+    """Store the kit of a new school. It is not registered yet."""
+    insert(
+        db,
+        "school_kits",
+        generation=FIRST_KIT,
+        encryption=genesis.recovery_public,
+        signing=genesis.recovery_signing_public,
+        status=KitStatus.CURRENT,
+        author=FIRST_ADMINISTRATOR,
+        timestamp=timestamp,
+    )
 
 
-def _kit_signing_key(db: Database) -> bytes:
-    return bytes(db.execute("SELECT recovery_signing FROM school_settings").fetchone()[0])
+def _select_kits(db: Database, condition: str, *values: int) -> list[PrintedKitRow]:
+    sql = f"""SELECT k.*, p.name AS author_name FROM school_kits k
+        CROSS JOIN school_people p ON p.person = k.author WHERE {condition} ORDER BY k.generation"""
+    return fetch_rows(PrintedKitRow, db.execute(sql, values))
+
+
+@query
+def list_kits(db: Database) -> list[PrintedKitRow]:
+    """Return every kit that the school has had, oldest first."""
+    return _select_kits(db, "TRUE")
+
+
+def current_kit(db: Database) -> PrintedKitRow:
+    """Return the kit that is in effect, even if it is suspended."""
+    return _select_kits(db, "k.status = ?", KitStatus.CURRENT)[0]
+
+
+def backup_kits(db: Database) -> tuple[bytes, ...]:
+    """Return the public keys for which backups are encrypted: the current kit's, then any pending kit's."""
+    kits = _select_kits(db, "k.status IN (?, ?)", KitStatus.CURRENT, KitStatus.PENDING)
+    return tuple(kit.encryption for kit in kits)
+
+
+_HAS_TAKEN_EFFECT = f"k.status IN ({KitStatus.CURRENT:d}, {KitStatus.REPLACED:d})"
+
+
+def has_taken_effect(db: Database, generation: int) -> bool:
+    """Return whether a kit is or was the current one."""
+    return bool(_select_kits(db, f"k.generation = ? AND {_HAS_TAKEN_EFFECT}", generation))
+
+
+@query
+def get_trusted_kit(db: Database, person: int) -> list[PrintedKitRow]:
+    """Return one row with the kit for a person's new courses.
+
+    It is the newest that is older than their account, or that they printed or confirmed.
+    """
+    is_trusted = """k.generation < ?1 OR k.author = ?1
+        OR k.generation IN (SELECT kit FROM school_kit_confirmations WHERE person = ?1)"""
+    return _select_kits(db, f"{_HAS_TAKEN_EFFECT} AND ({is_trusted})", person)[-1:]
+
+
+@query
+def get_course_kit(db: Database, course: int) -> list[PrintedKitRow]:
+    """Return the kit for which a course's newest key is wrapped, or no rows if the course is unknown."""
+    newest = "SELECT parent_generation FROM school_key_generations WHERE owner = ? ORDER BY generation DESC"
+    return _select_kits(db, f"k.generation = ({newest} LIMIT 1)", course)
+
+
+def set_separate_copy(db: Database, ctx: CommandContext, *, is_separate: bool) -> None:
+    """Record whether a new epoch has none of the school's earlier computers.
+
+    If the kit started such a copy, it takes nothing from anyone, and may have to expel a thief. The first
+    administrator whom it appoints within a day is therefore established at once.
+    """
+    is_exempt = is_separate and ctx.author == registered_kit(db)
+    db.execute("UPDATE school_kits SET no_probation_until = ?", (ctx.timestamp + DAY if is_exempt else 0,))
 
 
 def registered_kit(db: Database) -> int | None:
-    """Return the principal ID of the recovery kit, or None if it is unregistered or revoked."""
+    """Return the principal ID of the current kit, or None if it is unregistered or suspended."""
     kit = _find_kit(db)
     return kit.number if kit is not None and kit.active else None
 
 
 def _find_kit(db: Database) -> Principal | None:
-    row = db.execute("SELECT kit FROM school_kit_events WHERE counter = 1").fetchone()
+    sql = "SELECT number FROM school_principals WHERE public = ? AND kind = ?"
+    row = db.execute(sql, (current_kit(db).signing, PrincipalKind.KIT)).fetchone()
     return None if row is None else get_principal(db, row[0])
 
 
@@ -174,8 +314,16 @@ def _require_state(db: Database, state: KitState) -> KitRow:
     return row
 
 
-def _add_event(db: Database, command: Command, kit: int | None, person: int, ctx: CommandContext) -> None:
-    insert(db, "school_kit_events", kind=command.KIND, kit=kit, person=person, timestamp=ctx.timestamp)
+def _set_registered(db: Database, principal: int | None, *, is_registered: bool) -> None:
+    db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (is_registered, principal))
+
+
+def _running(db: Database, kind: WaitKind) -> list[WaitRow]:
+    return [wait for wait in list_waits(db) if wait.kind is kind]
+
+
+def _add_event(db: Database, command: Command, person: int, ctx: CommandContext) -> None:
+    insert(db, "school_kit_events", kind=command.KIND, person=person, timestamp=ctx.timestamp)
 
 
 @rule(
@@ -185,35 +333,109 @@ def _add_event(db: Database, command: Command, kit: int | None, person: int, ctx
     N_("{who} registered the recovery kit."),
 )
 def _apply_kit_register(db: Database, command: KitRegister, ctx: CommandContext) -> RuleResult:
-    require_administrator(db, ctx)
+    require_established(db, ctx)
     _require_state(db, command.state)
     statement = kit_registration_statement(ctx.cluster_id, command.state, ctx.author)
-    require_recovery_signature(db, statement, command.proof)
+    public = current_kit(db).signing
+    require(statement.is_signed_by(public, command.proof), Outcome.BAD_KEY_PROOF)
     known = _find_kit(db)
     if known is None:
-        public = _kit_signing_key(db)
         require_unused_signing_key(db, public)
         kit = add_principal(db, PrincipalKind.KIT, public)
     else:
         kit = known.number
-        db.execute("UPDATE school_principals SET active = 1 WHERE number = ?", (kit,))
-    _add_event(db, command, kit, ctx.author, ctx)
+        _set_registered(db, kit, is_registered=True)
+    _add_event(db, command, ctx.author, ctx)
     return RuleResult((kit,), Changes.PEOPLE)
 
 
 @rule(
-    KitRevoke,
+    KitSuspend,
     721,
-    N_("{who} tried to revoke the recovery kit."),
-    N_("{who} revoked the recovery kit."),
+    N_("{who} tried to suspend the recovery kit."),
+    N_("{who} suspended the recovery kit."),
 )
-def _apply_kit_revoke(db: Database, command: KitRevoke, ctx: CommandContext) -> RuleResult:
+def _apply_kit_suspend(db: Database, command: KitSuspend, ctx: CommandContext) -> RuleResult:
+    require_established(db, ctx)
+    (kit,) = get_kit(db)
+    # Only a registration outdates a suspension. A thief could otherwise fend it off with appointments.
+    require(command.state.first_id == kit.state.first_id, Outcome.KIT_STATE_CHANGED)
+    sql = "SELECT 1 FROM school_kit_events WHERE counter > ? AND kind = ?"
+    require_no_row(db, Outcome.KIT_STATE_CHANGED, sql, (command.state.counter, KitRegister.KIND))
+    require(kit.principal is not None, Outcome.KIT_NOT_REGISTERED)
+    _set_registered(db, kit.principal, is_registered=False)
+    for wait in _running(db, WaitKind.PROBATION):
+        set_account_active(db, PersonSetActive(wait.subject, False), ctx)
+        cancel_wait(db, wait.wait)
+    _add_event(db, command, ctx.author, ctx)
+    return RuleResult((kit.principal,), WAIT_CHANGES)
+
+
+@rule(
+    KitReplace,
+    725,
+    N_("{who} tried to replace the recovery kit."),
+    N_("{who} printed a new recovery kit, which takes effect after a waiting period."),
+    N_("{who} replaced the recovery kit, using the old one."),
+)
+def _apply_kit_replace(db: Database, command: KitReplace, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    kit = _require_state(db, command.state).principal
-    require(kit is not None, Outcome.KIT_NOT_REGISTERED)
-    db.execute("UPDATE school_principals SET active = 0 WHERE number = ?", (kit,))
-    _add_event(db, command, kit, ctx.author, ctx)
-    return RuleResult((kit,), Changes.PEOPLE)
+    _require_state(db, command.state)
+    statement = kit_replacement_statement(
+        ctx.cluster_id, command.state, ctx.author, command.encryption, command.signing
+    )
+    require(statement.is_signed_by(command.signing, command.proof), Outcome.BAD_KEY_PROOF)
+    if command.old_proof is not None:
+        require(statement.is_signed_by(current_kit(db).signing, command.old_proof), Outcome.BAD_KEY_PROOF)
+    require(is_valid_encryption_key(command.encryption), Outcome.INVALID)
+    require_unused_signing_key(db, command.signing)
+    sql = "SELECT 1 FROM school_kits WHERE encryption = ?"
+    require_no_row(db, Outcome.KEY_TAKEN, sql, (command.encryption,))
+    for wait in _running(db, WaitKind.KIT):  # There is at most one.
+        require(_may_cancel(db, wait, ctx.author), Outcome.PROVISIONAL_ADMINISTRATOR)
+        cancel_wait(db, wait.wait)
+    generation = add_principal(db, PrincipalKind.KIT, command.signing)
+    insert(
+        db,
+        "school_kits",
+        generation=generation,
+        encryption=command.encryption,
+        signing=command.signing,
+        status=KitStatus.PENDING,
+        author=ctx.author,
+        timestamp=ctx.timestamp,
+    )
+    is_immediate = command.old_proof is not None and is_established(db, ctx.author)
+    if is_immediate:
+        _take_effect(db, generation)
+    else:
+        _set_registered(db, generation, is_registered=False)
+        start_wait(db, WaitKind.KIT, generation, ctx)
+    _add_event(db, command, ctx.author, ctx)
+    return RuleResult((generation, is_immediate), WAIT_CHANGES, count=int(is_immediate))
+
+
+def _set_status(db: Database, generation: int, status: KitStatus) -> None:
+    db.execute("UPDATE school_kits SET status = ? WHERE generation = ?", (status, generation))
+
+
+def _take_effect(db: Database, generation: int) -> None:
+    _set_registered(db, registered_kit(db), is_registered=False)
+    _set_status(db, current_kit(db).generation, KitStatus.REPLACED)
+    _set_status(db, generation, KitStatus.CURRENT)
+    _set_registered(db, generation, is_registered=True)
+
+
+def _may_cancel(db: Database, wait: WaitRow, person: int) -> bool:
+    return person == wait.author or is_established(db, person)
+
+
+register_wait_kind(
+    WaitKind.KIT,
+    on_end=lambda db, wait, _ctx: _take_effect(db, wait.subject),
+    on_cancel=lambda db, wait: _set_status(db, wait.subject, KitStatus.CANCELLED),
+    may_cancel=_may_cancel,
+)
 
 
 @rule(
@@ -246,5 +468,8 @@ def _apply_administrator_appoint(
         position=ctx.index,
     )
     register_person_keys(db, person, command.signing, command.encryption, ctx.timestamp)
-    _add_event(db, command, ctx.author, person, ctx)
-    return RuleResult((person,), Changes.PEOPLE, person=person)
+    _add_event(db, command, person, ctx)
+    if ctx.timestamp >= select_int(db, "SELECT max(no_probation_until) FROM school_kits"):
+        start_wait(db, WaitKind.PROBATION, person, ctx)
+    db.execute("UPDATE school_kits SET no_probation_until = 0")
+    return RuleResult((person,), WAIT_CHANGES, person=person)

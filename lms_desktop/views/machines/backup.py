@@ -12,7 +12,7 @@ from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.machines import backup as api
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
-from lms_desktop.views.machines.kit_registration import open_kit_dialog
+from lms_desktop.views.machines.recovery_kit import open_kit_dialog
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route

@@ -10,6 +10,7 @@ from lms_desktop.client import hand_over as api
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.people.people import PersonRow
+from lms_desktop.school.people.recovery_kit import KitStatus, list_kits
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.common import Banner, hbox, label, vbox
@@ -44,7 +45,13 @@ class HandOverDialog(Dialog):
         hint = _("You cannot open all of these courses yourself, so the school's recovery kit is needed.")
         self._key_field = form_field(_("&Recovery key"), self._key, hint)
         self._key_field.hide()
+        self._earlier_key = RecoveryKeyEdit("hand_over.earlier_key")
+        hint = _("Optional. It is needed for courses that were not confirmed for the new kit.")
+        self._earlier_key_field = form_field(_("Key of an &earlier kit"), self._earlier_key, hint)
+        self._earlier_key_field.hide()
+        self.add_pinned(self._earlier_key_field)
         self.add_pinned(self._key_field)
+        self._key_field.stackUnder(self._earlier_key_field)
         self.add_status(self._progress)
         self.submit_button.setEnabled(False)
         self.on_submit = self._hand_over
@@ -56,6 +63,7 @@ class HandOverDialog(Dialog):
             course_ids = await api.list_courses_taught_by(session, person=self._leaver_id)
         courses = await api.describe_courses(session, courses=course_ids, leaver=self._leaver_id)
         people = await api.list_successors(session, leaver=self._leaver_id)
+        was_kit_replaced = any(kit.status is KitStatus.REPLACED for kit in await session.query(list_kits))
         if not courses:
             self.add(label(_("There are no courses to hand over."), "muted"))
             return
@@ -70,7 +78,9 @@ class HandOverDialog(Dialog):
             self.add(form_field(_("Give &all courses to"), everything))
         for course in courses:
             self._add_course(course, people)
-        self._key_field.setVisible(any(course.needs_recovery_key for course in courses))
+        needs_key = any(course.needs_recovery_key for course in courses)
+        self._key_field.setVisible(needs_key)
+        self._earlier_key_field.setVisible(needs_key and was_kit_replaced)
         self.submit_button.setEnabled(True)
         self.update_tab_order()
         self.fit_to_content()
@@ -111,6 +121,7 @@ class HandOverDialog(Dialog):
             successors=successors,
             leaver=self._leaver_id,
             recovery_key=recovery_key,
+            earlier_key=self._earlier_key.text().strip(),
             on_course_done=self._on_course_done,
         )
         self.messages.success(self._progress.text())

@@ -35,6 +35,10 @@ class ChangePassphraseDialog(Dialog):
                 "Unused invitations that you made for staff are cancelled. Grade reports that you signed "
                 "can no longer be verified, so export them again if they are needed."
             )
+            effects += "\n\n" + _(
+                "Your provisioning files are revoked. If someone else knew your passphrase, sign in again at "
+                "once: the Dashboard lists the accounts and invitations that were made with it."
+            )
         self.add(
             label(summary, wrap=True),
             label(effects, wrap=True),

@@ -1,4 +1,4 @@
-"""The dialog in which the administrator of a new school takes a copy of its recovery kit."""
+"""The dialog in which an administrator takes a copy of a new recovery kit."""
 
 import asyncio
 from pathlib import Path
@@ -60,6 +60,7 @@ class RecoveryKitDialog(Dialog):
         self.add(
             label(advice, wrap=True),
             reserve_space(key),
+            label(_("Kit ID {id}").format(id=kit.kit_id), "muted"),
             hbox(self._print_button, save, None),
             form_field(_("&Type the key from your copy"), self._typed, hint),
         )

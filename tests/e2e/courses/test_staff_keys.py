@@ -10,7 +10,7 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
-from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.recovery_kit import list_kits
 from tests.e2e.lab import Classroom, new_assignment
 from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
@@ -23,7 +23,7 @@ async def rotate_course_key(
     readers = {
         member.person.number: Recipient(member.person.key, member.keys.encryption.public) for member in staff
     }
-    recovery = Recipient(1, (await author.query(get_school))[0].recovery)
+    recovery = Recipient(1, (await author.query(list_kits))[0].encryption)
     previous = await author.decryptor.course_key(classroom.course, number - 1)
     generation = create_key_generation(
         author.cluster_id, classroom.course, number, readers, recovery, previous, author=author.keys.signing

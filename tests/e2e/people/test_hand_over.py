@@ -23,7 +23,7 @@ from lms_desktop.school.courses.courses import (
     GroupKeyGeneration,
 )
 from lms_desktop.school.courses.key_holders import list_staff_access
-from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.recovery_kit import list_kits
 from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
@@ -121,7 +121,7 @@ async def forge_keys(room: Classroom, group: int, *, opens_with_kit: bool) -> No
     admin = room.admin
     wrong = EncryptionKey.generate()
     number = (await course.get_course(admin, room.course)).generation + 1
-    parent = Recipient(1, (await admin.query(get_school))[0].recovery if opens_with_kit else wrong.public)
+    parent = Recipient(1, (await admin.query(list_kits))[0].encryption if opens_with_kit else wrong.public)
     members = {each.person.number: each.decryptor.own_recipient() for each in (admin, room.instructor)}
     author = admin.keys.signing
     forged = create_key_generation(
@@ -171,7 +171,7 @@ def test_kit_appoints_while_it_is_registered_and_all_staff_are_told(classroom: C
         with pytest.raises(InvalidInputError, match="Another account"):
             await prepare("ines")
         assert not await notices(classroom.instructor)
-        await recovery_kit.revoke_kit(admin)
+        await recovery_kit.suspend_kit(admin)
         with pytest.raises(InvalidInputError, match="not registered"):
             await prepare("nia")
         await recovery_kit.register_kit(admin, recovery_key=kit_of(classroom))
@@ -182,7 +182,7 @@ def test_kit_appoints_while_it_is_registered_and_all_staff_are_told(classroom: C
         assert (await appointment.publish(admin.user_data)).person == nia.person
         await add_instructor(classroom.school, await sign_in_again(nia, appointment.passphrase), "sam")
         assert await notices(classroom.instructor) == {
-            f"{admin.person.name} revoked the recovery kit",
+            f"{admin.person.name} suspended the recovery kit",
             f"{admin.person.name} registered the recovery kit",
             "The recovery kit appointed Nia as an administrator",
         }
@@ -197,7 +197,7 @@ def test_backup_without_a_registered_kit_still_needs_a_passphrase(
     async def run() -> None:
         share = tmp_path / "share"
         share.mkdir()
-        await recovery_kit.revoke_kit(classroom.admin)
+        await recovery_kit.suspend_kit(classroom.admin)
         await back_up(classroom.admin, share)
         with closing(create_demo_nodes(tmp_path / "new", ("N",))[0]) as node:
             node.start()

@@ -207,7 +207,8 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
         *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey", "StudentKeyConfirm"),
-        *("KitRegister", "KitRevoke", "AdministratorAppoint", "CourseRepairKeys"),
+        *("KitReplace", "CourseConfirmKit"),
+        *("KitRegister", "KitSuspend", "AdministratorAppoint", "CourseRepairKeys"),
         *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen", "DecisionUndo"),
         *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),
         *("ClassTeachersSet", "RecordsKeeperSet", "RosterCheck"),

@@ -20,6 +20,7 @@ from lms_desktop.school.machines.lifecycle import (
 )
 from lms_desktop.school.machines.machines import MachineAddress, MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.recovery_kit import current_kit
 from lms_desktop.school.schema import CommandError
 from lms_desktop.school.submissions import submission_status
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
@@ -47,7 +48,7 @@ def test_the_school_is_renamed(world: World) -> None:
     applied = world.apply(ADMIN, SchoolEdit("Hillside College", "America/New_York"))
     assert applied.result.changes == Changes.SCHOOL | Changes.AUDIT
     (row,) = get_school(world.db)
-    assert (row.name, row.zone, row.recovery, row.epoch) == (
+    assert (row.name, row.zone, current_kit(world.db).encryption, row.epoch) == (
         "Hillside College",
         "America/New_York",
         RECOVERY.encryption.public,

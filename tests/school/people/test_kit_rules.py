@@ -1,4 +1,4 @@
-"""Registering and revoking the recovery kit, and what it may sign."""
+"""Registering, suspending and replacing the recovery kit, and what it may sign."""
 
 import pytest
 from msgspec.structs import replace
@@ -7,14 +7,14 @@ from lms_desktop.client.people.recovery_kit import build_registration
 from lms_desktop.school.courses.key_holders import CourseRepairKeys
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, Role
-from lms_desktop.school.people.recovery_kit import MAX_EVENTS_PER_KIND, KitRevoke, get_kit, list_kit_events
+from lms_desktop.school.people.recovery_kit import MAX_EVENTS_PER_KIND, KitSuspend, get_kit, list_kit_events
 from lms_desktop.school.rules import get_principal
 from lms_desktop.trust.keyring import RecoveryKey
 from tests.school.world import ADMIN, Classroom, World, make_generation
 
 
-def revoke(world: World) -> KitRevoke:
-    command = KitRevoke(get_kit(world.db)[0].state)
+def suspend(world: World) -> KitSuspend:
+    command = KitSuspend(get_kit(world.db)[0].state)
     world.accept(ADMIN, command)
     return command
 
@@ -24,11 +24,12 @@ def test_appointed_administrator_replaces_the_only_one_and_every_step_is_audited
     kit = world.register_kit()
     appointment = world.make_appointment("nia")
     world.accept(kit, appointment)
-    revoke(world)
-    revoked, appointed, registered = (row.message for row in world.audit(3))
+    world.pass_wait()
+    suspend(world)
+    suspended, _witnessed, appointed, registered = (row.message for row in world.audit(4))
     assert registered.endswith("registered the recovery kit.")
     assert appointed == "The recovery kit appointed Nia as an administrator."
-    assert revoked.endswith("revoked the recovery kit.")
+    assert suspended.endswith("suspended the recovery kit.")
     world.accept(appointment.person, PersonSetActive(ADMIN, False))
 
 
@@ -40,7 +41,7 @@ def test_administrator_without_the_kit_cannot_register_it() -> None:
     assert world.reject(thief, own) is Outcome.BAD_KEY_PROOF
     assert world.reject(thief, genuine) is Outcome.BAD_KEY_PROOF
     world.accept(ADMIN, genuine)
-    revoke(world)
+    suspend(world)
     replayed = replace(genuine, state=get_kit(world.db)[0].state)
     assert world.reject(ADMIN, replayed) is Outcome.BAD_KEY_PROOF
 
@@ -52,16 +53,16 @@ def test_registered_kit_signs_with_the_key_in_the_genesis_record() -> None:
     assert kit.public == world.genesis.recovery_signing_public
 
 
-def test_revoked_kit_signs_nothing_until_it_is_registered_anew() -> None:
+def test_suspended_kit_signs_nothing_until_it_is_registered_anew() -> None:
     world = World()
     registration = world.make_registration()
     kit = world.register_kit()
-    revocation = revoke(world)
+    suspension = suspend(world)
     for command in (world.make_appointment("nia"), world.make_recovery(author=kit)):
         assert world.reject(kit, command) is Outcome.KIT_NOT_REGISTERED
     assert world.reject(ADMIN, registration) is Outcome.KIT_STATE_CHANGED
     assert world.register_kit() == kit
-    assert world.reject(ADMIN, revocation) is Outcome.KIT_STATE_CHANGED
+    assert world.reject(ADMIN, suspension) is Outcome.KIT_STATE_CHANGED
     world.accept(kit, world.make_recovery(author=kit))
     world.accept(kit, world.make_appointment("nia"))
 

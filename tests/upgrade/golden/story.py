@@ -31,7 +31,7 @@ from lms_desktop.client.class_teachers import clear_class_teachers, set_class_te
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
-from lms_desktop.client.courses.key_rotation import load_next_number
+from lms_desktop.client.courses.key_rotation import build_staff_change, load_newest_keys, load_next_number
 from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
@@ -101,6 +101,7 @@ from lms_desktop.school.audit.held_changes import HeldChangesDecide
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode
 from lms_desktop.school.courses.courses import Course, CourseSetStaff
+from lms_desktop.school.courses.key_holders import CourseConfirmKit, list_staff_access
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.courses.student_keys import StudentKeyConfirm
@@ -713,8 +714,12 @@ class Story:
         )
         await nia.send(CourseSetStaff(choir, broken), label="")
         await hand_over(self.admin, successors={choir: nia.person.number}, recovery_key=key)
+        newest = await load_newest_keys(nia, choir)
+        change = await build_staff_change(nia, choir, newest, await nia.query(list_staff_access, choir))
+        await nia.send(CourseConfirmKit(choir, change.generation), label="")
+        await recovery_kit.replace_kit(nia, await recovery_kit.prepare_new_kit(nia))
         await change_passphrase(nia, appointment.passphrase)
-        await recovery_kit.revoke_kit(self.admin)
+        await recovery_kit.suspend_kit(self.admin)  # This deactivates Nia and cancels her kit.
         await recovery_kit.register_kit(self.admin, recovery_key=key)
 
     async def _grade_newcomer(self) -> InvitedStudent:

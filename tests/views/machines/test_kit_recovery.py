@@ -95,7 +95,7 @@ def test_school_whose_staff_have_vanished_is_recovered_with_all_its_grades(
         assert run(read_grades(nia.page.session)) == grades
 
 
-def test_kit_is_revoked_registered_and_used_from_the_sign_in_screen(
+def test_kit_is_suspended_registered_and_used_from_the_sign_in_screen(
     school: DemoSchool, open_app: Callable[..., Actor]
 ) -> None:
     key = read_recovery_key(school.folder / "recovery-kit.pdf")
@@ -103,8 +103,10 @@ def test_kit_is_revoked_registered_and_used_from_the_sign_in_screen(
     ines = open_app("A").sign_in("ines")
     ines.press("nav.backup")
     ines.press("backup.kit", settle=False)
-    submit_with_passphrase(ines, "revoke_kit", passphrase)
+    ines.press("kits.suspend", settle=False)
+    submit_with_passphrase(ines, "suspend_kit", passphrase)
     ines.press("backup.kit", settle=False)
+    ines.press("kits.register", settle=False)
     ines.type("register_kit.key", key)
     submit_with_passphrase(ines, "register_kit", passphrase)
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from msgspec.structs import asdict, replace
 
+from lms_desktop.client.people.recovery_kit import build_registration
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.courses import (
     CourseSetGroup,
@@ -17,7 +18,7 @@ from lms_desktop.school.courses.courses import (
     list_groups,
     next_generation_number,
 )
-from lms_desktop.school.courses.key_holders import list_staff_access
+from lms_desktop.school.courses.key_holders import CourseRepairKeys, list_staff_access
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.grading.grades import GradeRelease, GradeWrappedKey
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
@@ -26,10 +27,11 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import PileDelete, PileEdit
 from lms_desktop.school.people.passphrases import PassphraseChange
 from lms_desktop.school.people.people import key_generation_of
-from lms_desktop.school.people.recovery_kit import get_kit
+from lms_desktop.school.people.recovery_kit import KitRegister, KitReplace, get_kit
 from lms_desktop.school.records import RECORD_TYPES, RecordDelete, RecordSave
 from lms_desktop.school.schema import Command, CommandError
 from lms_desktop.school.year_archives import YearFilesFree, file_fingerprint
+from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.wire import Record
 from tests.e2e.people.stolen_key.school import SchoolCopy
 from tests.school.world import COMMANDS, MACHINE_A, make_generation
@@ -78,6 +80,7 @@ class Thief:
         self.school = school
         self.person_id = person_id
         self.rng = rng
+        self._kit = RecoveryKey(rng.randbytes(16))
         self.accepted: list[str] = []
         self._models: dict[tuple[type[Command], str], list[Command]] = defaultdict(list)
         self._targets: dict[str, list[int]] = defaultdict(list)
@@ -104,6 +107,7 @@ class Thief:
 
     def _send(self, command: Command) -> bool:
         world = self.school.world
+        command = self._prove(command)
         try:
             applied = world.apply(
                 self.person_id, command, attestations=(MACHINE_A,), attestation_time=world.now
@@ -111,6 +115,19 @@ class Thief:
         except CommandError:  # For example, the target has no items.
             return False
         return applied.result.code == Outcome.ACCEPTED
+
+    def _prove(self, command: Command) -> Command:
+        """Sign with the last kit that the thief printed."""
+        world = self.school.world
+        match command:
+            case KitReplace():
+                self._kit = RecoveryKey(self.rng.randbytes(16))
+                return world.make_replacement(self._kit, author=self.person_id)
+            case KitRegister():
+                return build_registration(world.genesis.cluster_id, self._kit, command.state, self.person_id)
+            case CourseRepairKeys():
+                return world.sign_repair(command, self._kit)
+        return command
 
     def _retarget(self, command: Command) -> Command:
         fields = asdict(command)
