@@ -58,8 +58,8 @@ def _restore_banner(page: Page, reload: Callable[[], None]) -> Banner:
     text = _(
         "The school was recently restored or recovered from an earlier copy of its data. Repeat the "
         "passphrase resets and changes, deactivations and erasures made after that copy. Check roles, course "
-        "staff, class teachers and the records keeper. Reset any passphrase that may have been stolen, and "
-        "change your own."
+        "staff, class teachers, the records keeper and the recovery kit. Reset any passphrase that may have "
+        "been stolen, and change your own."
     )
     reset = button(
         _("Reset passphrases ..."),
