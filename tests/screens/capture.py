@@ -52,6 +52,7 @@ from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.trust.keyring import RecoveryKey, generate_invitation_code
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog, PairingCodeDialog
+from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.messages.reply_form import PagePickerDialog
@@ -62,7 +63,6 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.settings import PinDialog
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog
 from lms_desktop.views.signin.signin import LockView, PassphraseView
 from lms_desktop.views.signin.welcome import WelcomeView
 from lms_desktop.views.submissions.receipt import ReceiptCard

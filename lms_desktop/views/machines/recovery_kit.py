@@ -136,7 +136,7 @@ class NewKitDialog(Dialog):
         self.on_submit = self._replace
 
     async def _replace(self) -> None:
-        from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog  # loads Qt's print support
+        from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog  # loads Qt's print support
 
         session = self._context.session
         typed = self._old_key.text().strip()

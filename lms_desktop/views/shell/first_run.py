@@ -90,7 +90,7 @@ class FirstRunWizard:
         self._window.shell.navigate(Route("class_setup"))
 
     async def _show_kit(self, kit: RecoveryKitText) -> None:
-        from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog  # loads Qt's print support
+        from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog  # loads Qt's print support
 
         dialog = RecoveryKitDialog(self._view, kit, self._window.user_data, self._window.messages)
         dialog.rejected.connect(self._view.show_creation_cancelled)

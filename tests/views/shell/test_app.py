@@ -18,9 +18,9 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.startup import write_startup_status
 from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog
 from lms_desktop.views.shell.crash import CrashReporter, create_error_dialog, error_fingerprint
 from lms_desktop.views.shell.window import MIN_SIZE, AppWindow
-from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import WelcomeView
 from lms_desktop.views.widgets.common import EmptyState

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QFileDialog, QWidget
 
 from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.files.secret_files import list_secret_files
-from lms_desktop.views.signin.recovery_kit import RecoveryKitDialog
+from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog
 from lms_desktop.views.widgets.notifications import Notifier
 from tests.views.runner import Runner, find
 

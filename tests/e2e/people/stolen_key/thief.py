@@ -80,7 +80,7 @@ class Thief:
         self.school = school
         self.person_id = person_id
         self.rng = rng
-        self._kit = RecoveryKey(rng.randbytes(16))
+        self._kit = RecoveryKey.parse(school.original.recovery_key)
         self.accepted: list[str] = []
         self._models: dict[tuple[type[Command], str], list[Command]] = defaultdict(list)
         self._targets: dict[str, list[int]] = defaultdict(list)
@@ -117,12 +117,14 @@ class Thief:
         return applied.result.code == Outcome.ACCEPTED
 
     def _prove(self, command: Command) -> Command:
-        """Sign with the last kit that the thief printed."""
+        """Add valid proofs, as if the thief also had the kit.
+
+        It does not sign its own replacement, because that and an administrator's key control the school.
+        """
         world = self.school.world
         match command:
             case KitReplace():
-                self._kit = RecoveryKey(self.rng.randbytes(16))
-                return world.make_replacement(self._kit, author=self.person_id)
+                return world.make_replacement(RecoveryKey(self.rng.randbytes(16)), author=self.person_id)
             case KitRegister():
                 return build_registration(world.genesis.cluster_id, self._kit, command.state, self.person_id)
             case CourseRepairKeys():
