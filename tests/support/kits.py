@@ -3,7 +3,7 @@
 from lms_desktop.client.courses.key_rotation import approve_kit, list_kit_approvals
 from lms_desktop.client.people.recovery_kit import check_current_key, prepare_new_kit, replace_kit
 from lms_desktop.client.session import Session
-from lms_desktop.school.people.old_key_grants import GrantKind, GrantRow
+from lms_desktop.school.people.old_key_grants import OldKeyGrantKind, OldKeyGrantRow
 from lms_desktop.school.people.recovery_kit import KitStatus, PrintedKitRow
 
 _TIME = 1_795_000_000_000
@@ -11,8 +11,8 @@ SAMPLE_KITS = [
     PrintedKitRow(status, bytes(range(status, 32)), b"", status, "Ines Dahl", _TIME) for status in KitStatus
 ]
 SAMPLE_GRANTS = [
-    GrantRow(GrantKind.ADMINISTRATOR, 7, "Eve Stone (eve)", _TIME),
-    GrantRow(GrantKind.MACHINE, 8, "Lab 2", _TIME),
+    OldKeyGrantRow(OldKeyGrantKind.ADMINISTRATOR, 7, "Eve Stone (eve)", _TIME),
+    OldKeyGrantRow(OldKeyGrantKind.MACHINE, 8, "Lab 2", _TIME),
 ]
 
 

@@ -15,8 +15,8 @@ from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.machines.machines import TokenRevoke
 from lms_desktop.school.people.old_key_grants import (
-    GrantKind,
-    GrantRow,
+    OldKeyGrantKind,
+    OldKeyGrantRow,
     get_passphrase_change,
     list_old_key_grants,
 )
@@ -33,7 +33,7 @@ class OldKeyReview:
     """What the user has yet to review after the passphrase change at `changed_at` (Unix time in ms)."""
 
     changed_at: int
-    grants: tuple[GrantRow, ...]
+    grants: tuple[OldKeyGrantRow, ...]
 
 
 async def list_old_key_reviews(session: Session) -> list[OldKeyReview]:
@@ -49,7 +49,7 @@ async def list_old_key_reviews(session: Session) -> list[OldKeyReview]:
             return []
     waits = {change.wait: change.text for change in await load_waiting_changes(session)}
     grants = tuple(
-        replace(grant, name=waits.get(grant.subject, "")) if grant.kind is GrantKind.WAIT else grant
+        replace(grant, name=waits.get(grant.subject, "")) if grant.kind is OldKeyGrantKind.WAIT else grant
         for grant in await session.query(list_old_key_grants, session.person.number)
     )
     return [OldKeyReview(changed_at, grants)] if grants else []
@@ -60,7 +60,7 @@ async def finish_review(session: Session, review: OldKeyReview) -> None:
     await session.local_autosaves.save(_NOTICE_KEY, ClearedNotice(review.changed_at))
 
 
-async def close_grants(session: Session, grants: Collection[GrantRow]) -> None:
+async def close_grants(session: Session, grants: Collection[OldKeyGrantRow]) -> None:
     """Cancel waits, revoke tokens, deactivate staff and reset students. It resumes if repeated.
 
     Machines are skipped, because removing one takes the checks of the Computers page.
@@ -70,7 +70,7 @@ async def close_grants(session: Session, grants: Collection[GrantRow]) -> None:
         CommandRejectedError: One could not be closed. The others have been.
     """
     await settle_outbox(session)
-    chosen = {_identity(grant) for grant in grants if grant.kind is not GrantKind.MACHINE}
+    chosen = {_identity(grant) for grant in grants if grant.kind is not OldKeyGrantKind.MACHINE}
     writes = [
         BatchWrite(_build_closing(session, grant), _("Close what an old passphrase made"), grant.name)
         for grant in await session.query(list_old_key_grants, session.person.number)
@@ -82,19 +82,19 @@ async def close_grants(session: Session, grants: Collection[GrantRow]) -> None:
         raise offline_error()
 
 
-def _build_closing(session: Session, grant: GrantRow) -> Command:
+def _build_closing(session: Session, grant: OldKeyGrantRow) -> Command:
     match grant.kind:
-        case GrantKind.WAIT:
+        case OldKeyGrantKind.WAIT:
             return WaitCancel(grant.subject)
-        case GrantKind.TOKEN:
+        case OldKeyGrantKind.TOKEN:
             return TokenRevoke(grant.subject)
-        case GrantKind.ADMINISTRATOR | GrantKind.INSTRUCTOR:
+        case OldKeyGrantKind.ADMINISTRATOR | OldKeyGrantKind.INSTRUCTOR:
             return PersonSetActive(grant.subject, False)
     # Deactivation would end a student's enrolments. Nobody sees the code of this invitation.
     invitation = derive_invitation_key(session.cluster_id, generate_invitation_code())
     return PersonInvite(grant.subject, invitation.public)
 
 
-def _identity(grant: GrantRow) -> tuple[bool, int]:
+def _identity(grant: OldKeyGrantRow) -> tuple[bool, int]:
     """Identify a grant even if its invitation is used, or its role changes, while the list is open."""
-    return grant.kind is GrantKind.WAIT, grant.subject
+    return grant.kind is OldKeyGrantKind.WAIT, grant.subject

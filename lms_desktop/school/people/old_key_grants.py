@@ -13,7 +13,7 @@ from lms_desktop.school.schema import Database
 from lms_desktop.school.waits import list_waits
 
 
-class GrantKind(IntEnum):
+class OldKeyGrantKind(IntEnum):
     """What was made, in the order in which it is listed and closed."""
 
     WAIT = 0
@@ -26,10 +26,10 @@ class GrantKind(IntEnum):
     STUDENT = 6
 
 
-class GrantRow(Row):
+class OldKeyGrantRow(Row):
     """One way in. ``subject`` is the ID of the wait, person, token or machine. A wait has no ``name``."""
 
-    kind: GrantKind
+    kind: OldKeyGrantKind
     subject: int
     name: str
     timestamp: int
@@ -50,9 +50,9 @@ def get_passphrase_change(db: Database, person: int) -> list[PassphraseChangeRow
 
 
 @query
-def list_old_key_grants(db: Database, person: int) -> list[GrantRow]:
+def list_old_key_grants(db: Database, person: int) -> list[OldKeyGrantRow]:
     """Return what still works, by kind and then newest first."""
-    grants: list[GrantRow] = []
+    grants: list[OldKeyGrantRow] = []
     authors = [(person, change.timestamp) for change in get_passphrase_change(db, person)]
     seen = {person}
     while authors:
@@ -92,27 +92,27 @@ def _accounts(db: Database, author: int, until: int) -> list[tuple[int, int]]:
     return db.execute(sql, (author, until, Role.STUDENT, PersonSetRole.KIND, PersonSetActive.KIND)).fetchall()
 
 
-def _describe_account(db: Database, person: int, timestamp: int) -> list[GrantRow]:
+def _describe_account(db: Database, person: int, timestamp: int) -> list[OldKeyGrantRow]:
     (account,) = get_person(db, person)
     if not account.active or not (account.has_signed_in or account.invitation):
         return []
     kinds = {
-        Role.ADMINISTRATOR: GrantKind.ADMINISTRATOR,
-        Role.INSTRUCTOR: GrantKind.INSTRUCTOR,
-        Role.STUDENT: GrantKind.INVITATION if account.invitation else GrantKind.STUDENT,
+        Role.ADMINISTRATOR: OldKeyGrantKind.ADMINISTRATOR,
+        Role.INSTRUCTOR: OldKeyGrantKind.INSTRUCTOR,
+        Role.STUDENT: OldKeyGrantKind.INVITATION if account.invitation else OldKeyGrantKind.STUDENT,
     }
-    return [GrantRow(kinds[account.role], person, f"{account.name} ({account.username})", timestamp)]
+    return [OldKeyGrantRow(kinds[account.role], person, f"{account.name} ({account.username})", timestamp)]
 
 
-def _other_grants(db: Database, author: int) -> list[GrantRow]:
+def _other_grants(db: Database, author: int) -> list[OldKeyGrantRow]:
     sql = """SELECT token, label, timestamp FROM school_tokens JOIN school_principals ON number = token
         WHERE author = ? AND active"""
-    tokens = [GrantRow(GrantKind.TOKEN, *row) for row in db.execute(sql, (author,))]
+    tokens = [OldKeyGrantRow(OldKeyGrantKind.TOKEN, *row) for row in db.execute(sql, (author,))]
     waits = [wait for wait in list_waits(db) if wait.author == author]
-    return tokens + [GrantRow(GrantKind.WAIT, wait.wait, "", wait.timestamp) for wait in waits]
+    return tokens + [OldKeyGrantRow(OldKeyGrantKind.WAIT, wait.wait, "", wait.timestamp) for wait in waits]
 
 
-def _machines(db: Database, author: int, until: int) -> list[GrantRow]:
+def _machines(db: Database, author: int, until: int) -> list[OldKeyGrantRow]:
     """Return the members that joined with the author's tokens, and their clones. Guests expire in a day."""
     sql = """
         WITH RECURSIVE admitted (number) AS (
@@ -120,4 +120,4 @@ def _machines(db: Database, author: int, until: int) -> list[GrantRow]:
             UNION SELECT machine FROM school_machines JOIN admitted ON token = number)
         SELECT machine, name, timestamp FROM school_machines JOIN school_principals ON number = machine
         WHERE machine IN admitted AND active AND room IS NULL"""
-    return [GrantRow(GrantKind.MACHINE, *row) for row in db.execute(sql, (author, until))]
+    return [OldKeyGrantRow(OldKeyGrantKind.MACHINE, *row) for row in db.execute(sql, (author, until))]

@@ -8,7 +8,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.people.old_key_grants import OldKeyReview, close_grants, finish_review
 from lms_desktop.i18n import _
-from lms_desktop.school.people.old_key_grants import GrantKind, GrantRow
+from lms_desktop.school.people.old_key_grants import OldKeyGrantKind, OldKeyGrantRow
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -39,23 +39,23 @@ def build_old_key_banner(page: Page, review: OldKeyReview) -> Banner:
 class OldKeyGrantsDialog(Dialog):
     """Lists what the old keys made, with a checkbox on each item that can be closed here."""
 
-    def __init__(self, parent: QWidget, context: PageContext, grants: Sequence[GrantRow]) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, grants: Sequence[OldKeyGrantRow]) -> None:
         title = _("Made with your old passphrase")
         super().__init__(
             parent, "old_key", title, _("&Close selected"), context.messages, risk="danger", width=760
         )
         self._session = context.session
-        self._selected: set[GrantRow] = set()
+        self._selected: set[OldKeyGrantRow] = set()
         kinds = {
-            GrantKind.WAIT: _("Waiting change"),
-            GrantKind.ADMINISTRATOR: _("Administrator"),
-            GrantKind.TOKEN: _("Provisioning file"),
-            GrantKind.INSTRUCTOR: _("Instructor"),
-            GrantKind.MACHINE: _("Computer"),
-            GrantKind.INVITATION: _("Invitation"),
-            GrantKind.STUDENT: _("Student"),
+            OldKeyGrantKind.WAIT: _("Waiting change"),
+            OldKeyGrantKind.ADMINISTRATOR: _("Administrator"),
+            OldKeyGrantKind.TOKEN: _("Provisioning file"),
+            OldKeyGrantKind.INSTRUCTOR: _("Instructor"),
+            OldKeyGrantKind.MACHINE: _("Computer"),
+            OldKeyGrantKind.INVITATION: _("Invitation"),
+            OldKeyGrantKind.STUDENT: _("Student"),
         }
-        columns: list[Column[GrantRow]] = [
+        columns: list[Column[OldKeyGrantRow]] = [
             Column(_("Name"), lambda row: row.name, check=CellCheck(self._is_selected, self.toggle)),
             Column(_("Type"), lambda row: kinds[row.kind], 150),
             Column(_("Date"), lambda row: format_datetime(row.timestamp, context.zone, now_ms()), 180),
@@ -71,10 +71,10 @@ class OldKeyGrantsDialog(Dialog):
         self.add(label(text, wrap=True), self.table)
         self.on_submit = self._close_selected
 
-    def _is_selected(self, grant: GrantRow) -> bool | None:
-        return None if grant.kind is GrantKind.MACHINE else grant in self._selected
+    def _is_selected(self, grant: OldKeyGrantRow) -> bool | None:
+        return None if grant.kind is OldKeyGrantKind.MACHINE else grant in self._selected
 
-    def toggle(self, grant: GrantRow) -> None:
+    def toggle(self, grant: OldKeyGrantRow) -> None:
         """Select or deselect an item."""
         self._selected ^= {grant}
         self.table.viewport().update()

@@ -1,7 +1,7 @@
 """What a passphrase change closes, and what it lists."""
 
 from lms_desktop.school.machines.machines import GuestTokenAdd, list_tokens
-from lms_desktop.school.people.old_key_grants import GrantKind, list_old_key_grants
+from lms_desktop.school.people.old_key_grants import OldKeyGrantKind, list_old_key_grants
 from lms_desktop.school.people.people import PersonSetActive, PersonSetRole, Role
 from lms_desktop.trust.keyring import RecoveryKey
 from tests.school.world import ADMIN, DAY, World, seed
@@ -22,12 +22,12 @@ def test_a_change_revokes_provisioning_files_and_lists_the_rest(world: World) ->
     world.add_person("later")
     world.add_machine(world.add_token("Later"), "C")
     assert [(grant.kind, grant.name) for grant in list_old_key_grants(world.db, ADMIN)] == [
-        (GrantKind.WAIT, ""),
-        (GrantKind.ADMINISTRATOR, "Eve (eve)"),
-        (GrantKind.TOKEN, "Room"),
-        (GrantKind.MACHINE, "B"),
-        (GrantKind.INVITATION, "Bo (bo)"),
-        (GrantKind.STUDENT, "Ann (ann)"),
+        (OldKeyGrantKind.WAIT, ""),
+        (OldKeyGrantKind.ADMINISTRATOR, "Eve (eve)"),
+        (OldKeyGrantKind.TOKEN, "Room"),
+        (OldKeyGrantKind.MACHINE, "B"),
+        (OldKeyGrantKind.INVITATION, "Bo (bo)"),
+        (OldKeyGrantKind.STUDENT, "Ann (ann)"),
     ]
 
 
