@@ -4,13 +4,15 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.people.recovery_kit import build_registration
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.key_holders import CourseRepairKeys
+from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.people import PersonSetActive, Role
+from lms_desktop.school.people.people import PersonAdd, PersonSetActive, Role
 from lms_desktop.school.people.recovery_kit import MAX_EVENTS_PER_KIND, KitSuspend, get_kit, list_kit_events
 from lms_desktop.school.rules import get_principal
 from lms_desktop.trust.keyring import RecoveryKey
-from tests.school.world import ADMIN, Classroom, World, make_generation
+from tests.school.world import ADMIN, MACHINE_A, RECOVERY, Classroom, World, make_generation
 
 
 def suspend(world: World) -> KitSuspend:
@@ -114,3 +116,29 @@ def test_only_the_kit_can_declare_a_key_chain_repaired() -> None:
     for command in (unsigned, with_forger):
         assert room.world.reject(ADMIN, command) is Outcome.BAD_KEY_PROOF
     room.world.accept(ADMIN, signed)
+
+
+def test_a_kit_whose_key_someone_else_uses_is_not_registered(world: World) -> None:
+    world.accept(ADMIN, PersonAdd("Eve", "eve", Role.STUDENT, RECOVERY.signing.public))
+    assert world.reject(ADMIN, world.make_registration()) is Outcome.KEY_TAKEN
+
+
+def test_an_appointed_administrator_needs_valid_keys_of_her_own(world: World) -> None:
+    kit = world.register_kit()
+    appointment = world.make_appointment("nia")
+    assert world.reject(kit, replace(appointment, signing=RECOVERY.signing.public)) is Outcome.KEY_TAKEN
+    assert world.reject(kit, replace(appointment, encryption=bytes(32))) is Outcome.INVALID
+
+
+def test_a_repair_of_an_unknown_course_is_rejected(world: World) -> None:
+    repair = world.sign_repair(CourseRepairKeys(404, make_generation(ADMIN, number=2)))
+    assert world.reject(ADMIN, repair) is Outcome.UNKNOWN_COURSE
+
+
+def test_nobody_else_is_told_that_they_are_provisional(world: World) -> None:
+    teacher = world.add_person("teacher", Role.INSTRUCTOR)
+    purge = Purge((world.index + 99,), "Reason")
+    for command in (world.make_registration(), purge):
+        assert world.reject(teacher, command) is Outcome.NOT_ADMINISTRATOR
+    assert world.reject(ADMIN, purge) is Outcome.UNKNOWN_ENTRY
+    assert world.reject(MACHINE_A, RulesUpgrade(9)) is Outcome.INVALID_RULES_VERSION

@@ -18,6 +18,7 @@ from lms_desktop.school.people.people import (
     Role,
     active_signing_key,
     get_person_keys,
+    list_wrapped_keys,
 )
 from lms_desktop.school.quizzes.quizzes import AttemptStart, SittingStart
 from lms_desktop.school.records import RecordShare, SharedKey
@@ -161,6 +162,16 @@ def test_change_is_bound_to_its_author_content_and_epoch(classroom: Classroom) -
     assert world.reject(classroom.ann, altered) is Outcome.BAD_KEY_PROOF
     world.start_epoch()
     assert world.reject(classroom.ann, change) is Outcome.BAD_KEY_PROOF
+
+
+def test_change_needs_new_valid_keys_and_keeps_the_old_ones(world: World) -> None:
+    ann = world.add_person("ann")
+    assert world.reject(ann, world.make_passphrase_change(ann, "ann")) is Outcome.KEY_TAKEN
+    change = world.make_passphrase_change(ann, "changed")
+    invalid = replace(change, keys=replace(change.keys, encryption=bytes(32)))
+    assert world.reject(ann, invalid) is Outcome.INVALID
+    world.accept(ann, change)
+    assert [row.key for row in list_wrapped_keys(world.db, ann)] == [2, 1]
 
 
 def test_change_closes_only_invitations_for_staff(world: World) -> None:

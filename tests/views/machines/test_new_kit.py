@@ -25,7 +25,6 @@ def test_a_lost_kit_is_replaced_and_confirmed(school: DemoSchool, open_app: Open
     ines.press("backup.kit", settle=False)
     ines.press("kits.new", settle=False)
     assert find_label_problems(ines.dialog("new_kit")) == []
-    ines.dialog("new_kit").grab().save("/tmp/kit_a.png")
     press_with_passphrase(ines, "new_kit.ok", get_demo_person(school, "ines").passphrase)
     key = ines.find("kit.key").text()
     ines.type("kit.typed", key)
@@ -37,10 +36,7 @@ def test_a_lost_kit_is_replaced_and_confirmed(school: DemoSchool, open_app: Open
     run(check_current_key(session.link, key))
     ines.press("backup.kit", settle=False)
     ines.wait_for_text("These courses need an earlier kit")
-    ines.dialog("kits").grab().save("/tmp/kit_b.png")
     ines.press("kits.ok")
-    omar.find("dashboard.confirm_kit")  # /tmp/kit_
-    omar.window.grab().save("/tmp/kit_c.png")
     press_with_passphrase(omar, "dashboard.confirm_kit", get_demo_person(school, "omar").passphrase)
     omar.wait_for_text("The new recovery kit opens your courses.")
     teacher = omar.page.session
@@ -57,7 +53,6 @@ def test_an_account_from_the_old_passphrase_is_closed(
     table = ines.find("old_key.table")
     table.window().toggle(next(row for row in table.rows.rows if "(omar)" in row.name))
     assert find_label_problems(ines.dialog("old_key")) == []
-    ines.dialog("old_key").grab().save("/tmp/kit_d.png")
     press_with_passphrase(ines, "old_key.ok", passphrase)
     ines.wait_until_closed("old_key")
     ines.settle()
