@@ -26,7 +26,6 @@ from lms_desktop.school.rollover.provisioning import (
     PendingCopyRow,
     list_pending_copies,
 )
-from lms_desktop.trust.keyring import kit_id
 
 Failures = list[tuple[str, str]]
 """The name of each thing that could not be copied, and the reason."""
@@ -104,7 +103,7 @@ async def _name_new_kit(session: Session, row: PendingCopyRow) -> tuple[str, ...
     (trusted_kit,) = await session.query(get_trusted_kit, session.person.number)
     if kit in (source_kit, trusted_kit):
         return ()
-    return (_("Whoever has the recovery kit {id}").format(id=kit_id(kit.encryption)),)
+    return (_("Whoever has the recovery kit {id}").format(id=kit.printed_id),)
 
 
 async def _load_key_holders(session: Session, course_id: int) -> dict[int, str]:

@@ -54,6 +54,7 @@ from lms_desktop.school.waits import (
     start_wait,
 )
 from lms_desktop.trust.genesis import FIRST_ADMINISTRATOR, Genesis
+from lms_desktop.trust.keyring import kit_id
 from lms_desktop.trust.primitives import is_valid_encryption_key
 from lms_desktop.trust.statements import kit_registration_statement, kit_replacement_statement
 from lms_desktop.wire import Count, Record
@@ -164,6 +165,11 @@ class PrintedKitRow(Row):
     status: KitStatus
     author_name: str
     timestamp: int
+
+    @property
+    def printed_id(self) -> str:
+        """The ID on the kit's sheet."""
+        return kit_id(self.encryption)
 
 
 class KitEventRow(Row):

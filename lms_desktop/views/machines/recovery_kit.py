@@ -23,7 +23,6 @@ from lms_desktop.school.courses.key_holders import list_courses_awaiting_kit
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.people.recovery_kit import KitStatus, PrintedKitRow, get_kit, list_kits
-from lms_desktop.trust.keyring import kit_id
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
@@ -36,7 +35,7 @@ KITS_SHOWN = 5
 def _describe(kit: PrintedKitRow, context: PageContext) -> str:
     day = format_formal_date(to_local(kit.timestamp, context.zone).date())
     text = _("Kit ID {id}, printed by {name} on {date}.")
-    return text.format(id=kit_id(kit.encryption), name=kit.author_name, date=day)
+    return text.format(id=kit.printed_id, name=kit.author_name, date=day)
 
 
 def build_kit_banner(page: Page, approval: KitApproval) -> Banner:

@@ -42,7 +42,7 @@ class HandOverDialog(Dialog):
         self._done = 0
         self._progress = Banner()
         self._key = RecoveryKeyEdit("hand_over.key")
-        hint = _("You cannot open all of these courses yourself, so the school's recovery kit is needed.")
+        hint = _("The school's recovery kit is needed for courses that you cannot open yourself.")
         self._key_field = form_field(_("&Recovery key"), self._key, hint)
         self._key_field.hide()
         self._earlier_key = RecoveryKeyEdit("hand_over.earlier_key")
@@ -79,8 +79,8 @@ class HandOverDialog(Dialog):
         for course in courses:
             self._add_course(course, people)
         needs_key = any(course.needs_recovery_key for course in courses)
-        self._key_field.setVisible(needs_key)
-        self._earlier_key_field.setVisible(needs_key and was_kit_replaced)
+        self._key_field.setVisible(needs_key or was_kit_replaced)
+        self._earlier_key_field.setVisible(was_kit_replaced)
         self.submit_button.setEnabled(True)
         self.update_tab_order()
         self.fit_to_content()
