@@ -30,6 +30,7 @@ from lms_desktop.school.report_cards.class_teachers import (
     RecordsKeeperSet,
 )
 from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
+from lms_desktop.school.report_cards.seals import CardWithdraw
 from lms_desktop.school.schema import Command
 from lms_desktop.school.year_archives import YearFilesFree
 
@@ -79,6 +80,7 @@ async def _changes_machine_roles(session: Session, commands: Sequence[MachineUpd
 
 
 PASSPHRASE_CONDITIONS: Final[Mapping[type[Command], Condition]] = {
+    CardWithdraw: _always,
     ClassTeachersClear: _always,
     ClassTeachersSet: _always,
     CourseConfirmKit: _always,

@@ -49,6 +49,7 @@ from lms_desktop.school.records import (
     list_records,
     record_label,
 )
+from lms_desktop.school.report_cards.seals import CardIssue, Seal
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.tentative import is_tentative
 from lms_desktop.trust.embargo import embargo_id, embargo_secret, wrap_embargoed_key
@@ -89,6 +90,7 @@ async def save_record(  # noqa: PLR0913
     release: bool = False,
     linked_blobs: Mapping[bytes, int] | None = None,
     parts: tuple[int, ...] = (),
+    seal: Seal | None = None,
     wait_s: float | None = None,
     command_id: CommandRef | None = None,
 ) -> WriteResult:
@@ -101,6 +103,7 @@ async def save_record(  # noqa: PLR0913
         replaces: The version that the user edited. If another has superseded it, this one is flagged.
         release: Let `student` read it at once.
         linked_blobs: Sizes in bytes by manifest. See `RecordSave`, as for `parts`.
+        seal: Required for a report card, and only for one.
         wait_s: See `Session.send`.
         command_id: See `Session.send`.
 
@@ -131,7 +134,8 @@ async def save_record(  # noqa: PLR0913
     )
 
     def build(command_id: CommandRef) -> RecordSave:
-        return replace(encrypt(command_id), edited_at=edited_at, parts=parts)
+        save = replace(encrypt(command_id), edited_at=edited_at, parts=parts)
+        return CardIssue.of(save, seal) if seal else save
 
     blob = _attached_blob(content)
     if blob is None:

@@ -142,7 +142,7 @@ Until then, the item's key is encrypted under a secret of the draft. See `course
 
 
 class ContentState(IntEnum):
-    """Whether an item's content is still stored. It only ever advances, and never depends on the content."""
+    """Whether an item's content is still stored. It never depends on the content."""
 
     LIVE = 0
     REMOVED = 1
@@ -397,6 +397,12 @@ def _advance_state(db: Database, item: int, state: ContentState) -> None:
 def remove_item(db: Database, item: int) -> None:
     """Take an item out of use, but keep its content, keys and blob, so that staff can restore it."""
     _advance_state(db, item, ContentState.REMOVED)
+
+
+def reinstate_item(db: Database, item: int) -> None:
+    """Undo `remove_item`, unless the item has been erased."""
+    sql = "UPDATE school_items SET state = ? WHERE item = ? AND state = ?"
+    db.execute(sql, (ContentState.LIVE, item, ContentState.REMOVED))
 
 
 def discard_item(db: Database, item: int) -> None:

@@ -118,6 +118,9 @@ class Outcome(IntEnum):
     MEMBERSHIP_CHANGED = 770
     SUBMISSION_TOO_LARGE = 112
     TERM_CLOSED = 780
+    CARD_FINAL = 920
+    CARD_REPORTS_CHANGED = 921
+    NOT_TAUGHT_IN_TERM = 922
     UNKNOWN_SECTION = 113
     PLAN_FULL = 430
 
@@ -414,6 +417,13 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.MEMBERSHIP_CHANGED: N_("This student has just joined or left. Open their dates again."),
     Outcome.NOT_A_QUIZ: N_("This assignment is not a quiz."),
+    Outcome.CARD_FINAL: N_(
+        "The term is closed. To replace this card, first ask a teacher to correct one of its grades."
+    ),
+    Outcome.CARD_REPORTS_CHANGED: N_("The grades have changed since this card was made. Sign it again."),
+    Outcome.NOT_TAUGHT_IN_TERM: N_(
+        "The student had not taken this course when the term was closed, so it cannot give a grade for it."
+    ),
     Outcome.TERM_CLOSED: N_(
         "The term is closed, and cannot change. Its grades can be corrected under Term grades."
     ),

@@ -6,6 +6,9 @@ keeps a bounded history. Nodes see a record's type, address, author and padded s
 An address consists of a course, an assignment, a student and a *slot*. The slot is an integer whose meaning
 each type chooses, such as a term's ID or a random number. To *release* a version is to give a student its
 key.
+
+A version that staff wrote is never destroyed by a deletion or by later saves. It is *removed*: it moves to
+``school_removed_records``, where only `record_history` looks for it (ADR 0092).
 """
 
 from collections.abc import Mapping, Sequence
@@ -44,7 +47,9 @@ from lms_desktop.school.encrypted_items import (
     is_live_sql,
     is_provisional_key,
     join_item,
+    reinstate_item,
     release_item,
+    remove_item,
     require_new_item,
     store_item,
     validate_encrypted_item,
@@ -54,9 +59,11 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.quotas import add_declared_bytes, is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
+from lms_desktop.school.report_cards.closed_terms import is_term_closed, require_not_final
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    RuleViolationError,
     active_rules_version,
     execute_for_entries,
     insert,
@@ -129,7 +136,9 @@ class RecordPolicy:
         label: Names the type on screen. Mark it with `N_`.
         changes: The areas whose views reload when a record changes.
         per_student: Each record is about one student, and is erased with their data.
-        versions: How many versions to keep. The newest released one is kept in addition.
+        per_term: The slot is a term's ID, and closing the term makes the record final. The versions that
+            exist then cannot be deleted, and a new one must pass `RecordContent.validate_amendment`.
+        versions: How many versions stay in use. The newest released one is kept in addition.
         max_slots: The maximum number of records per course, assignment and student.
         copied: Course copies include it.
         audited: Saves appear in the audit log.
@@ -140,6 +149,7 @@ class RecordPolicy:
     label: str
     changes: Changes
     per_student: bool = False
+    per_term: bool = False
     writers: Writers = Writers.INSTRUCTORS
     readers: Readers = Readers.STAFF
     versions: int = 5
@@ -170,6 +180,8 @@ class RecordContent(ItemPlaintext):
     """Whether a student may restore such a record after a disaster recovery, even if it is not audited."""
     MERGED: ClassVar[bool] = False
     """Whether readers merge all of a record's versions, so that apps must not drop one for a newer one."""
+    APPEND_ONLY: ClassVar[bool] = False
+    """Whether neither `RecordDelete` nor later saves remove a version."""
     OUTLIVES_COURSE: ClassVar[bool] = False
     """Whether staff can still save and delete the record once courses are archived."""
     OUTLIVES_AUTHOR: ClassVar[bool] = False
@@ -189,8 +201,9 @@ class RecordContent(ItemPlaintext):
         """Apply further rules to a save, raising `RuleViolationError` to reject it. It must not write."""
 
     @classmethod
-    def validate_deletion(cls, db: Database, address: "RecordAddress") -> None:
-        """Apply further rules to a deletion, as `validate` does to a save."""
+    def validate_amendment(cls, db: Database, command: "RecordSave") -> None:
+        """Apply further rules to a `RecordPolicy.per_term` save in a closed term. The default rejects it."""
+        raise RuleViolationError(Outcome.TERM_CLOSED)
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:
@@ -276,7 +289,7 @@ class RecordSave(Command):
         edited_at: When the edit was made. The save is dropped if a later edit by the same author arrived
             first.
         embargo: The `embargo_id` of a draft's secret, under which ``disclosed_key`` is encrypted.
-        parts: The IDs of the scanned pages that this version contains or refers to, or of the term report
+        parts: The IDs of the scanned pages that this version contains or refers to, or of the term reports
             that it repeats. They are not encrypted, because rules check them.
     """
 
@@ -372,6 +385,18 @@ CREATE TABLE IF NOT EXISTS school_records (
 );
 CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
     course, type, assignment, student, slot, position);
+CREATE TABLE IF NOT EXISTS school_removed_records (
+    item INTEGER PRIMARY KEY,
+    type TEXT NOT NULL,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    slot INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    linked_bytes INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_removed_records_address ON school_removed_records (
+    course, type, assignment, student, slot);
 CREATE TABLE IF NOT EXISTS school_linked_blobs (
     position INTEGER NOT NULL,
     manifest BLOB NOT NULL,
@@ -384,6 +409,12 @@ CREATE TABLE IF NOT EXISTS school_record_parts (
 ) WITHOUT ROWID;
 """)
 _IN_SCOPE = "d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ?"
+_VERSION_COLUMNS = "item, type, course, assignment, student, slot, position, linked_bytes"
+
+
+def with_removed_sql(select: str) -> str:
+    """Extend a SELECT from ``school_records d`` to removed versions. Its parameters must be named."""
+    return f"{select} UNION ALL {select.replace('school_records d', 'school_removed_records d')}"
 
 
 class _Version(NamedTuple):
@@ -434,9 +465,9 @@ def linked_blob_sizes(db: Database, after: int) -> list[tuple[list[bytes], int, 
     sql = f"""
         SELECT l.manifest, l.position, d.linked_bytes FROM school_linked_blobs l
         CROSS JOIN school_items i ON i.position = l.position CROSS JOIN school_records d ON d.item = i.item
-        WHERE l.position > ? AND {archive_year_sql("l.manifest", "i.course", "l.position")} IS NULL"""
+        WHERE l.position > :after AND {archive_year_sql("l.manifest", "i.course", "l.position")} IS NULL"""
     versions: dict[int, tuple[list[bytes], int, int]] = {}
-    for manifest, position, size in db.execute(sql, (after,)):
+    for manifest, position, size in db.execute(with_removed_sql(sql), {"after": after}):
         versions.setdefault(position, ([], position, size))[0].append(manifest)
     return list(versions.values())
 
@@ -448,13 +479,35 @@ def unlink_blobs(db: Database, record_type: str, address: RecordAddress) -> None
         db.execute("UPDATE school_records SET linked_bytes = 0 WHERE item = ?", (version.item,))
 
 
-def _erase_records(db: Database, positions: Sequence[int]) -> None:
+def erase_records(db: Database, positions: Sequence[int]) -> None:
+    """The `EraseFunction` of commands that save a record."""
     erase_items(db, positions)
     execute_for_entries(db, "DELETE FROM school_linked_blobs WHERE position", positions)
 
 
-def delete_version(db: Database, item: int) -> None:
-    """Delete one version of a record. Its log entry keeps its content until that is erased."""
+def remove_version(db: Database, item: int) -> None:
+    """Take a version out of use. It keeps its content and files, but only the staff's key."""
+    sql = f"INSERT INTO school_removed_records SELECT {_VERSION_COLUMNS} FROM school_records WHERE item = ?"
+    db.execute(sql, (item,))
+    db.execute("DELETE FROM school_records WHERE item = ?", (item,))
+    db.execute("DELETE FROM school_item_recipients WHERE item = ?", (item,))
+    remove_item(db, item)
+
+
+def reinstate_version(db: Database, item: int) -> None:
+    """Put a removed version back in its place, unreleased."""
+    sql = f"""INSERT INTO school_records ({_VERSION_COLUMNS}, edited_at, conflicting, is_released)
+        SELECT {_VERSION_COLUMNS}, 0, 0, 0 FROM school_removed_records WHERE item = ?"""
+    db.execute(sql, (item,))
+    db.execute("DELETE FROM school_removed_records WHERE item = ?", (item,))
+    reinstate_item(db, item)
+
+
+def _drop_version(db: Database, policy: RecordPolicy, item: int) -> None:
+    """Remove a superseded version. A student's is discarded instead, because apps save those constantly."""
+    if policy.writers is not Writers.STUDENT:
+        remove_version(db, item)
+        return
     position = "SELECT position FROM school_records WHERE item = ?"
     db.execute(f"DELETE FROM school_linked_blobs WHERE position = ({position})", (item,))
     db.execute("DELETE FROM school_records WHERE item = ?", (item,))
@@ -472,7 +525,7 @@ def delete_versions_with_part(db: Database, record_type: str, address: RecordAdd
         sql = "SELECT 1 FROM school_record_parts WHERE item = ? AND part = ?"
         has_part = db.execute(sql, (version.item, part)).fetchone() is not None
         if has_part or (deleted and not version.is_released):
-            delete_version(db, version.item)
+            remove_version(db, version.item)
             deleted.append(version.item)
     return deleted
 
@@ -604,7 +657,7 @@ def _prune_versions(
     visible = None if is_released else next((version for version in earlier if version.is_released), None)
     for version in earlier[policy.versions - 1 :]:
         if version is not visible:
-            delete_version(db, version.item)
+            _drop_version(db, policy, version.item)
 
 
 @rule(
@@ -613,32 +666,35 @@ def _prune_versions(
     N_("{who} tried to save a course record."),
     N_("{who} saved a record in “{course}”: {subject}."),
     N_("{who} saved a record for {person} in “{course}”: {subject}."),
-    erase=_erase_records,
+    erase=erase_records,
 )
-def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
+def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
+    """Store a version of a record, or reject the command."""
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
-    policy = RECORD_TYPES[command.type].POLICY
+    kind = RECORD_TYPES[command.type]
+    policy = kind.POLICY
     address = command.address
     require(policy.since <= active_rules_version(db), Outcome.UNKNOWN_KIND)
-    _require_writable_course(db, RECORD_TYPES[command.type], address)
+    _require_writable_course(db, kind, address)
     _require_writer(db, policy, address, ctx)
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)
     earlier = _list_versions(db, command.type, address)
     _check_limits(db, policy, command, earlier)
-    RECORD_TYPES[command.type].validate(db, command, ctx)
+    kind.validate(db, command, ctx)
+    if policy.per_term and is_term_closed(db, command.slot):
+        kind.validate_amendment(db, command)
     item = require_new_item(db, ctx)
 
     _store_content(db, command, ctx, item)
     is_released = command.content.student is not None
     edited_at = min(command.edited_at or ctx.timestamp, ctx.timestamp)
     conflicting = False
+    is_overtaken = False
     if earlier and earlier[0].item != command.replaces:
         last = earlier[0]
         is_own = last.author == ctx.author
-        if is_own and last.client_session != ctx.client_session and edited_at < last.edited_at:
-            discard_item(db, item)
-            return RuleResult((item, False), policy.changes, course=address.course, audited=False)
+        is_overtaken = is_own and last.client_session != ctx.client_session and edited_at < last.edited_at
         conflicting = not is_own or bool(last.conflicting)
     insert(
         db,
@@ -658,7 +714,11 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     db.executemany("INSERT OR IGNORE INTO school_linked_blobs VALUES (?, ?)", links)
     parts = [(item, part) for part in command.parts]
     db.executemany("INSERT OR IGNORE INTO school_record_parts VALUES (?, ?)", parts)
-    _prune_versions(db, policy, earlier, is_released=is_released)
+    if not kind.APPEND_ONLY:
+        if is_overtaken:
+            _drop_version(db, policy, item)
+            return RuleResult((item, False), policy.changes, course=address.course, audited=False)
+        _prune_versions(db, policy, earlier, is_released=is_released)
     return RuleResult(
         (item, conflicting),
         policy.changes,
@@ -677,11 +737,11 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     301,
     N_("{who} tried to save a course record."),
     N_("{who} saved a record in “{course}”: {subject}."),
-    erase=_erase_records,
+    erase=erase_records,
 )
 def _apply_own_record_save(db: Database, command: OwnRecordSave, ctx: CommandContext) -> RuleResult:
     require(command.student == ctx.author, Outcome.NOT_OWNER)
-    return _apply_record_save(db, command, ctx)
+    return apply_record_save(db, command, ctx)
 
 
 RECORD_KINDS = (RecordSave.KIND, OwnRecordSave.KIND)
@@ -754,13 +814,16 @@ def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContex
         if not kind.OUTLIVES_COURSE:
             require_active_course(db, command.course)
         _require_writer(db, policy, address, ctx)
-        kind.validate_deletion(db, address)
+        require(not kind.APPEND_ONLY, Outcome.INVALID)
         # Otherwise a student could replace a request that has been answered, or exceed `max_slots`.
         require(ctx.author != address.student, Outcome.NOT_STAFF)
         changes |= policy.changes
-        deleted += [old.item for old in _list_versions(db, record_type, address) if old.position <= position]
+        covered = [old for old in _list_versions(db, record_type, address) if old.position <= position]
+        if policy.per_term:
+            require_not_final(db, address.slot, covered[-1].position)
+        deleted += [old.item for old in covered]
     for item in deleted:
-        delete_version(db, item)
+        remove_version(db, item)
     return RuleResult(
         tuple(deleted), changes, course=command.course, count=len(versions), audited=bool(versions)
     )

@@ -12,6 +12,7 @@ from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.grading.regrade_requests import RegradeReply, RegradeRequest
 from lms_desktop.school.paper.placements import SCANNED_PAGE, SCRIPT
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import with_removed_sql
 from lms_desktop.school.schema import Database
 from lms_desktop.school.submissions.submission_status import HELD_SQL
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
@@ -38,10 +39,13 @@ _ATTACHED_FILES: Final = f"""
     UNION ALL SELECT position, manifest, size, assignment, student, TRUE FROM school_grade_files
     WHERE assignment IN {_ASSIGNMENTS} AND manifest <> zeroblob(32)"""
 
+_VERSIONS: Final = with_removed_sql(
+    "SELECT position, type, assignment, student FROM school_records d WHERE course = :course"
+)
 _LINKED_FILES: Final = f"""
     SELECT max(l.position), l.manifest, 0, d.assignment, d.student, d.type IN {_WORK_RECORDS}
-    FROM school_records d CROSS JOIN school_linked_blobs l ON l.position = d.position
-    WHERE d.course = :course GROUP BY l.manifest, d.assignment, d.student, d.type"""
+    FROM ({_VERSIONS}) d CROSS JOIN school_linked_blobs l ON l.position = d.position
+    GROUP BY l.manifest, d.assignment, d.student, d.type"""
 
 _ARCHIVE_YEAR: Final = archive_year_sql("u.manifest", ":course", "u.position")
 _DELETING_YEAR: Final = archive_year_sql("u.manifest", ":course", "u.position", with_lapsed=False)

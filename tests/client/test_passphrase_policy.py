@@ -14,7 +14,7 @@ from tests.support.async_tests import async_test
 NEVER_ASKED = """
     AccessSet AdministratorAppoint AnnouncementEdit AnnouncementPublish AnnouncementSeen
     AnnouncementWithdraw AppearanceSet AssignmentArchive AssignmentClose AssignmentEdit AssignmentPublish
-    AssignmentSeen AttemptExtend AttemptGrant AttemptReopen AttemptStart CalendarSave CardStyleSet
+    AssignmentSeen AttemptExtend AttemptGrant AttemptReopen AttemptStart CalendarSave CardIssue CardStyleSet
     Checkpoint ClassAnswer ClassAnswerWithdraw CohortCreate CohortDelete CohortLink CohortSave
     CourseArchive CourseCopyAdvance CourseCreate CourseEdit CourseEnrol CourseProvision CourseRotateKey
     CourseSetGroup CourseSetStaff CourseSetYears CourseUnenrol DecisionUndo DeviceGrant DeviceRenew

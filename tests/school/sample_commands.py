@@ -157,6 +157,7 @@ from lms_desktop.school.report_cards.class_teachers import (
     RecordsKeeperSet,
 )
 from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
+from lms_desktop.school.report_cards.seals import REPORT_CARD, CardIssue, CardWithdraw, Seal, WithdrawalReason
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CopyStage, CourseCopyAdvance, CourseProvision
 from lms_desktop.school.schema import Command
@@ -234,6 +235,8 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     ClassTeachersClear: ("administrator",),
     RetentionSet: ("administrator",),
     TermClose: ("administrator",),
+    CardIssue: STAFF,
+    CardWithdraw: STAFF,
     CardStyleSet: ("administrator",),
     TermsSave: ("administrator",),
     CalendarSave: ("administrator",),
@@ -408,6 +411,11 @@ def _build_scenario() -> Scenario:
     wait = list_waits(world.db)[-1]
     future = ("2191", 800_000, 800_100)
     world.accept(ADMIN, CalendarSave((SchoolYear(9, *future),), (SchoolTerm(9, "2191", *future),)))
+    tutor_group = world.add_course(instructor)
+    form = world.accept(ADMIN, CohortCreate("7B", (classroom.bo,)))
+    world.accept(ADMIN, ClassTeachersSet(form, tutor_group, (instructor,)))
+    card = RecordSave(REPORT_CARD, tutor_group, None, classroom.bo, 2, None, fake_encrypted_item())
+    world.accept(instructor, CardIssue.of(card, Seal(10**11, seed("first card"), START)))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
@@ -485,6 +493,8 @@ def _build_scenario() -> Scenario:
         ClassTeachersClear(cohort),
         CohortDelete(cohort),
         RetentionSet(24),
+        CardIssue.of(card, Seal(10**11 + 1, seed("second card"), START)),
+        CardWithdraw(tutor_group, 10**11, WithdrawalReason.MISTAKE),
         TermClose((2,)),
         CardStyleSet(CardStyle("Mto School"), b""),
         TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)),

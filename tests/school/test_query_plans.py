@@ -24,7 +24,7 @@ from lms_desktop.school.machines import machines
 from lms_desktop.school.messages import threads
 from lms_desktop.school.paper import placements, returned
 from lms_desktop.school.quizzes import quizzes
-from lms_desktop.school.report_cards import cards, term_reports, tutor_groups
+from lms_desktop.school.report_cards import cards, seals, term_reports, tutor_groups
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
 from lms_desktop.school.tutor import tutor
 
@@ -65,7 +65,9 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (returned.list_unread_scripts, (1,)),
     (cards.list_released_cards, (1,)),
     (cards.list_unread_cards, (1,)),
-    (cards.list_seals, (1,)),
+    (seals.list_seals, (1,)),
+    (seals.list_current_seals, (1,)),
+    (seals.find_seal, (1,)),
     (term_reports.list_current_reports, (1, (1, 2))),
     (term_reports.list_issued_grades, (1, (1, 2))),
     (gradebook.list_scheme_versions, (1,)),

@@ -52,7 +52,7 @@ from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, ExtraTime, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import AttemptSecret
 from lms_desktop.school.records import record_label
-from lms_desktop.school.report_cards.cards import CardSeal, ReportCard, list_released_cards
+from lms_desktop.school.report_cards.cards import ReportCard, list_released_cards
 from lms_desktop.school.report_cards.term_reports import (
     IssuedGrade,
     TermCorrection,
@@ -306,7 +306,6 @@ SKIPPED_ITEMS: Final = {
     AttemptCheckpoint.TYPE: "It is exported with its attempt.",
     ScriptDecision.TYPE: "The quiz results have the answer that was decided.",
     IssuedGrade.TYPE: "It repeats a term grade, and is exported with the totals.",
-    CardSeal.TYPE: "It is a hash of the exported report card.",
     TransferMapping.TYPE: "It has only IDs. The offer and the resulting grades are exported.",
     OfferClosed.TYPE: "It has only IDs.",
     LoweredHand.TYPE: "It has only an ID.",

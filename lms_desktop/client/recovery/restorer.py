@@ -72,6 +72,7 @@ from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.seals import CardIssue
 from lms_desktop.school.report_cards.term_reports import TermReport
 from lms_desktop.school.rollover.promotions import RolloverSave
 from lms_desktop.school.rollover.provisioning import CourseProvision
@@ -350,7 +351,7 @@ class _Restorer:
             is_newer = (
                 row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values()
             )
-            if is_newer and not content.MERGED:
+            if is_newer and not (content.MERGED or content.APPEND_ONLY):
                 raise NotRestorableError(_("A newer version has been saved since. It was kept."))
         if isinstance(content, LessonChange):  # Leave out the marks of lost accounts.
             marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)
@@ -371,7 +372,8 @@ class _Restorer:
             linked_blobs=command.linked_blobs,
             linked_bytes=command.linked_bytes,
         )
-        return replace(build(command_id), parts=command.parts)
+        save = replace(build(command_id), parts=command.parts)
+        return CardIssue.of(save, command.seal) if isinstance(command, CardIssue) else save
 
     async def _refuse_erased_scan(self, change: LostChange, command: RecordSave) -> None:
         """Raise `NotRestorableError` if a lost scan belongs to a student whose data has since been erased.

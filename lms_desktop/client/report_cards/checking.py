@@ -7,7 +7,6 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Any, Final
 
-from lms_desktop.client.encryption import encryption_context
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import decrypt_records
@@ -17,18 +16,18 @@ from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.gradebook.terms import list_terms
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import get_person_keys, list_signing_keys
-from lms_desktop.school.records import RecordRow, list_records
-from lms_desktop.school.report_cards.cards import (
+from lms_desktop.school.records import list_records
+from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.school.report_cards.seals import (
     CODE_DIGITS,
-    CardSeal,
-    ReportCard,
+    SealRow,
+    WithdrawalReason,
     find_seal,
-    list_seals,
+    list_current_seals,
 )
 from lms_desktop.text.folding import fold_digits
 from lms_desktop.trust.grade_reports import GradeReport
-from lms_desktop.trust.item_encryption import decrypt_item
-from lms_desktop.wire import InvalidDataError, decode
+from lms_desktop.wire import InvalidDataError
 
 MAX_FILE_BYTES: Final = 20_000_000
 
@@ -41,6 +40,7 @@ class CardVerdict(Enum):
 
     GENUINE = auto()
     REPLACED = auto()
+    WITHDRAWN = auto()
     ALTERED = auto()
     UNKNOWN = auto()
     UNSIGNED = auto()
@@ -49,15 +49,21 @@ class CardVerdict(Enum):
 _VERDICTS: Final = {
     CardVerdict.GENUINE: N_("This report card is genuine."),
     CardVerdict.REPLACED: N_("This report card is genuine, but a later card has replaced it."),
+    CardVerdict.WITHDRAWN: N_("The school has withdrawn this report card. Do not rely on it."),
     CardVerdict.ALTERED: N_("This file was changed after it was signed. Do not rely on it."),
     CardVerdict.UNKNOWN: N_(
-        "The school has no report card with this number. It is forged or was withdrawn, or this computer has "
+        "The school has no report card with this number. It is forged or was erased, or this computer has "
         "not synced yet."
     ),
     CardVerdict.UNSIGNED: N_(
         "This is not a signed report card, or another program has saved it again. Do not rely on it. If it "
         "shows a card number, check that instead."
     ),
+}
+WITHDRAWAL_REASONS: Final = {
+    WithdrawalReason.MISTAKE: N_("It has a mistake."),
+    WithdrawalReason.NEW_SETTINGS: N_("The card settings have changed."),
+    WithdrawalReason.UNAUTHORISED: N_("It was signed without permission."),
 }
 
 
@@ -66,7 +72,7 @@ class CardCheck:
     """The result of checking a report card, with the school's details of the card if it knows the number."""
 
     verdict: CardVerdict
-    seal: RecordRow | None = None
+    seal: SealRow | None = None
     student: str = ""
     group: str = ""
     term: int = 0
@@ -76,7 +82,10 @@ class CardCheck:
     @property
     def message(self) -> str:
         """The verdict in words, for a user who checked a PDF file."""
-        return _(_VERDICTS[self.verdict])
+        verdict = _(_VERDICTS[self.verdict])
+        if self.seal and self.seal.withdrawal:
+            return " ".join((verdict, _(WITHDRAWAL_REASONS[self.seal.withdrawal])))
+        return verdict
 
     @property
     def paper_message(self) -> str:
@@ -91,29 +100,9 @@ class CardCheck:
         return self.message
 
 
-def open_seal(row: RecordRow) -> CardSeal | None:
-    """Decode a seal, the public record of a signed card's hash. Return None if it is malformed."""
-    try:
-        context = encryption_context(row, CardSeal.TYPE)
-        return decode(CardSeal, decrypt_item(row.student_wrapped_key or b"", row.ciphertext, context))
-    except (InvalidDataError, ValueError):
-        return None
-
-
-def _signing_time(row: RecordRow, seal: CardSeal) -> int:
-    """Return when a card counts as signed (Unix ms): the time in its seal, but not after the commit.
-
-    Without this limit, a card that was dated in the future could not be replaced by a newer card.
-    """
-    return min(seal.signed, row.timestamp)
-
-
-async def find_current_seal(query: RunQuery, student: int, term: int) -> RecordRow | None:
-    """Return the seal of the card that any tutor group signed last for a student and term."""
-    seals = [(row, open_seal(row)) for row in await query(list_seals, student)]
-    times = {row.item: _signing_time(row, seal) for row, seal in seals if seal and seal.term == term}
-    rows: list[RecordRow] = [row for row, _seal in seals if row.item in times]
-    return max(rows, key=lambda row: (times[row.item], row.position), default=None)
+async def find_current_seal(query: RunQuery, student: int, term: int) -> SealRow | None:
+    """Return the seal of a student's current card for a term, from any tutor group."""
+    return next((seal for seal in await query(list_current_seals, student) if seal.term == term), None)
 
 
 def parse_code(text: str) -> int:
@@ -131,17 +120,19 @@ def parse_code(text: str) -> int:
 async def check_code(query: RunQuery, code: int) -> CardCheck:
     """Look up a card by its code."""
     rows = await query(find_seal, code)
-    seal = open_seal(rows[0]) if rows else None
-    if seal is None:
+    if not rows:
         return CardCheck(CardVerdict.UNKNOWN)
-    row = rows[0]
-    (student,) = await query(get_person_keys, row.student)
-    (course,) = await query(get_course, row.course, row.author)
+    (seal,) = rows
+    (student,) = await query(get_person_keys, seal.student)
+    (course,) = await query(get_course, seal.course, seal.author)
     term_name = next((term.full_name for term in await query(list_terms) if term.id == seal.term), "")
-    current = await find_current_seal(query, row.student, seal.term)
-    verdict = CardVerdict.GENUINE if current and current.slot == code else CardVerdict.REPLACED
-    signed = _signing_time(row, seal)
-    return CardCheck(verdict, row, student.name, course.content.title, seal.term, term_name, signed)
+    if seal.withdrawal:
+        verdict = CardVerdict.WITHDRAWN
+    elif seal == await find_current_seal(query, seal.student, seal.term):
+        verdict = CardVerdict.GENUINE
+    else:
+        verdict = CardVerdict.REPLACED
+    return CardCheck(verdict, seal, student.name, course.content.title, seal.term, term_name, seal.signed)
 
 
 @reads_committed
@@ -162,11 +153,10 @@ async def check_file(query: RunQuery, data: bytes) -> CardCheck:
     check = await check_code(query, report.code)
     if check.seal is None:
         return check
-    seal = open_seal(check.seal)
     (school,) = await query(get_school)
     keys = await query(list_signing_keys, check.seal.author)
     is_signed = any(report.verify(school.cluster_id, key.public) for key in keys)
-    is_sealed = seal is not None and seal.sha256 == hashlib.sha256(data).digest()
+    is_sealed = check.seal.sha256 == hashlib.sha256(data).digest()
     return check if is_signed and is_sealed else CardCheck(CardVerdict.ALTERED)
 
 
@@ -182,7 +172,7 @@ def read_card_file(path: Path) -> bytes:
 
 
 async def load_checked_card(session: Session, check: CardCheck) -> ReportCard | None:
-    """Return the contents of a checked card, or None if they are no longer stored or cannot be read.
+    """Return the contents of a checked card, or None if they were withdrawn or cannot be read.
 
     Only the card's student and the instructors of its tutor group can read them.
     """
@@ -190,5 +180,5 @@ async def load_checked_card(session: Session, check: CardCheck) -> ReportCard | 
         return None
     address = (seal.course, 0, seal.student, check.term)
     rows = await session.query(list_records, ReportCard.TYPE, session.person.number, *address, history=True)
-    cards = await decrypt_records(session, rows, ReportCard)
-    return next((card for card in cards if isinstance(card, ReportCard) and card.code == seal.slot), None)
+    cards = await decrypt_records(session, [row for row in rows if row.item == seal.item], ReportCard)
+    return next((card for card in cards if isinstance(card, ReportCard) and card.code == seal.code), None)

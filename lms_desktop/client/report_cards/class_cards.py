@@ -43,6 +43,7 @@ from lms_desktop.school.report_cards.cards import (
     SubjectWithoutReports,
 )
 from lms_desktop.school.report_cards.closed_terms import list_closed_terms
+from lms_desktop.school.report_cards.seals import SealRow
 from lms_desktop.school.report_cards.term_reports import (
     MAX_COMMENT_LENGTH,
     AttendanceCounts,
@@ -87,6 +88,7 @@ class SubjectCell:
     is_unreadable: bool = False
     has_conflict: bool = False
     issued_at: int = 0
+    report_id: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +102,7 @@ class CardLine:
             signed that card.
         is_visible: The student can see it, or an earlier card.
         can_sign: False if the student had another class in this term, or none.
+        report_ids: The reports that the tutor group has received about the student for this term.
         days_in_class: See `CardText`.
     """
 
@@ -107,10 +110,11 @@ class CardLine:
     cells: Mapping[int, SubjectCell]
     attendance: AttendanceCounts
     card: LoadedRecord[ReportCard] | None
-    seal: RecordRow | None
+    seal: SealRow | None
     is_visible: bool
     can_sign: bool
     days_in_class: tuple[ClassDays, ...] = ()
+    report_ids: tuple[int, ...] = ()
 
     @property
     def student(self) -> int:
@@ -118,8 +122,8 @@ class CardLine:
 
     @property
     def is_sealed(self) -> bool:
-        """Whether `card` is the current one. If not, signing was interrupted or another card replaced it."""
-        return self.card is not None and self.seal is not None and self.seal.slot == self.card.content.code
+        """Whether `card` is the current one. If not, another tutor group's card replaced it."""
+        return self.card is not None and self.seal is not None and self.seal.code == self.card.content.code
 
     @property
     def missing(self) -> list[int]:
@@ -346,7 +350,12 @@ async def _load_cells(
         readable = report if isinstance(report, TermReport) else None
         has_conflict = row.conflicting and await _has_conflict(session, course, row)
         cells[row.student][row.course] = SubjectCell(
-            readable, authors.get(row.author, row.author_name), readable is None, has_conflict, row.timestamp
+            readable,
+            authors.get(row.author, row.author_name),
+            readable is None,
+            has_conflict,
+            row.timestamp,
+            row.item,
         )
         titles[row.course] = received[row.item]
     return cells, titles | await load_closing_names(session, term, titles)
@@ -407,6 +416,14 @@ def _describe_moves(lines: Sequence[CardLine]) -> str:
     return text.format(names=summarize_names(names)) if names else ""
 
 
+def _describe_unreadable_cards(lines: Sequence[CardLine], course_id: int) -> str:
+    names = [
+        line.tutee.name for line in lines if line.seal and line.seal.course == course_id and not line.card
+    ]
+    text = _("The signed cards of these students cannot be opened: {names}. Withdraw or replace them.")
+    return text.format(names=summarize_names(names)) if names else ""
+
+
 def _describe_conflicts(lines: Sequence[CardLine], titles: Mapping[int, str]) -> str:
     names = [
         _("{name} ({course})").format(name=line.tutee.name, course=titles[course])
@@ -443,7 +460,7 @@ async def load_card_sheet(
     }
     cards = {
         record.row.student: record
-        for record in await load_records(session, ReportCard, course=course, slot=term.id)
+        for record in await load_records(session, ReportCard, course=course, slot=term.id, skip_locked=True)
     }
     versions = await session.query(list_records, ReportCard.TYPE, 0, course, slot=term.id, history=True)
     visible = {version.student for version in versions if version.is_released}
@@ -464,6 +481,7 @@ async def load_card_sheet(
                 seal=await find_current_seal(session.query, tutee.student, term.id),
                 is_visible=tutee.student in visible,
                 can_sign=tutee.tutor_group == course,
+                report_ids=tuple(cell.report_id for cell in cells[tutee.student].values() if cell.report_id),
                 days_in_class=days_in_class.get(tutee.student, ()),
             )
             lines.append(line)
@@ -472,7 +490,10 @@ async def load_card_sheet(
         key: ClassSubject(key, titles[key], await instructor_names(session, key), key not in skipped)
         for key in sorted(taken, key=lambda key: (fold_text(titles[key]), key))
     }
-    warning = " ".join(filter(None, (disputes, _describe_moves(lines), _describe_conflicts(lines, titles))))
+    unreadable = _describe_unreadable_cards(lines, course)
+    warning = " ".join(
+        filter(None, (unreadable, disputes, _describe_moves(lines), _describe_conflicts(lines, titles)))
+    )
     layout = await _load_layout(session, course, term, {line.student for line in lines if line.can_sign})
     if closing_names := await load_closing_names(session, term, [course]):
         row = replace(row, content=replace(row.content, title=closing_names[course]))

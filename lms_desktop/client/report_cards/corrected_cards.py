@@ -7,13 +7,14 @@ from lms_desktop.client.report_cards.card_table import has_same_grades
 from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.session import Session
 from lms_desktop.school.gradebook.terms import SchoolTerm
-from lms_desktop.school.records import get_records
+from lms_desktop.school.records import RecordRow, get_records
 from lms_desktop.school.report_cards.cards import (
     CorrectedCardRow,
     ReportCard,
     list_corrected_cards,
     list_released_cards,
 )
+from lms_desktop.school.report_cards.seals import SealRow
 from lms_desktop.school.report_cards.term_reports import (
     TermReport,
     list_received_reports,
@@ -27,10 +28,10 @@ async def list_cards_to_sign_again(session: Session) -> list[CorrectedCardRow]:
     A correction can repeat the old grade. Its card is left out, because it cannot be signed again.
     """
     rows = await session.query(list_corrected_cards, session.person.number)
-    return [row for row in rows if await _has_other_grades(session, row)]
+    return [row for row in rows if await has_other_grades(session, row)]
 
 
-async def _has_other_grades(session: Session, row: CorrectedCardRow) -> bool:
+async def has_other_grades(session: Session, row: CorrectedCardRow | SealRow) -> bool:
     """Compare a card with its current grades. Unlike a `CardSheet`, this decrypts only one student's."""
     cards = await decrypt_records(session, await session.query(get_records, (row.item,)), ReportCard)
     received = await session.query(list_received_reports, row.course, row.term)
@@ -50,6 +51,7 @@ async def list_terms_with_newer_grades(session: Session, student: int) -> list[S
     released = {row.slot: row for row in await session.query(list_released_cards, student)}
     terms = []
     for term in await load_terms(session):
+        signed: RecordRow | SealRow | None
         if student == session.person.number:
             signed = released.get(term.id)
         else:

@@ -585,8 +585,10 @@ async def withdraw_reports(
 ) -> list[WriteResult]:
     """Withdraw these students' issued or waiting grades. Comments stay as drafts. Signed cards stay too.
 
+    In a closed term, a grade's corrections are withdrawn, and its original report counts again.
+
     Raises:
-        CommandRejectedError: The term is closed.
+        CommandRejectedError: A grade was issued before its term was closed.
     """
     for line in lines:
         if line.latest and sheet.drafts.text(line.student) is None:

@@ -9,15 +9,18 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
-from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
 from lms_desktop.client.courses.scheme import load_latest_scheme
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    CommandRejectedError,
+    InvalidInputError,
+    SchoolOfflineError,
+)
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
     LoadedRecord,
-    delete_records,
-    load_records,
     read_blob,
     release_records,
     save_record,
@@ -35,9 +38,17 @@ from lms_desktop.client.report_cards.wording import describe_course_scales
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.records import get_records
 from lms_desktop.school.report_cards.card_style import CardScale
-from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSeal, CardText, ReportCard
+from lms_desktop.school.report_cards.cards import CardText, ReportCard
+from lms_desktop.school.report_cards.seals import (
+    CODE_DIGITS,
+    CardWithdraw,
+    Seal,
+    WithdrawalReason,
+    list_seals,
+)
 from lms_desktop.trust.grade_reports import GradeReport
 
 
@@ -73,10 +84,15 @@ async def sign_cards(
             await require_online(session)
             try:
                 card, file = await _build_card(session, sheet, line)
+                result.cards.append((line, await _store_card(session, sheet, line, card, file)))
+            except SchoolOfflineError:
+                raise
             except InvalidInputError as error:
                 result.skipped.append((line.tutee.name, f"{error.message} {error.hint}"))
-            else:
-                result.cards.append((line, await _store_card(session, sheet, line, card, file)))
+            except CommandRejectedError as error:
+                if error.code not in (Outcome.CARD_FINAL, Outcome.CARD_REPORTS_CHANGED):
+                    raise
+                result.skipped.append((line.tutee.name, error.message))
         on_progress(done)
     return result
 
@@ -120,21 +136,21 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
 async def _store_card(
     session: Session, sheet: CardSheet, line: CardLine, card: ReportCard, file: bytes
 ) -> LoadedRecord[ReportCard]:
-    """Save a signed card and then its seal, the public record of its hash, and wait for both to commit.
-
-    A new seal marks earlier cards as replaced, so it is written only after the new card has been stored.
-    """
-    course = sheet.course.course
-    replaces = line.card.row.item if line.card else None
+    """Issue a signed card, and wait until that has committed."""
     sent = await save_record(
-        session, card, course=course, student=line.student, slot=sheet.term.id, replaces=replaces
+        session,
+        card,
+        course=sheet.course.course,
+        student=line.student,
+        slot=sheet.term.id,
+        replaces=line.seal.item if line.seal else None,
+        parts=line.report_ids,
+        seal=Seal(card.code, hashlib.sha256(file).digest(), card.signed),
     )
-    (row,) = await session.query(get_records, (await commit(session, sent),))
-    seal = CardSeal(sheet.term.id, hashlib.sha256(file).digest(), card.signed)
-    await commit(
-        session, await save_record(session, seal, course=course, student=line.student, slot=card.code)
-    )
-    return LoadedRecord(row, card)
+    rows = await session.query(get_records, (await commit(session, sent),))
+    if not rows:
+        raise InvalidInputError(_("A colleague has just signed a newer card."))
+    return LoadedRecord(rows[0], card)
 
 
 async def save_cards(session: Session, signed: SignedCards, folder: Path) -> list[Path]:
@@ -153,12 +169,31 @@ async def release_cards(session: Session, signed: SignedCards) -> None:
     )
 
 
-async def withdraw_cards(session: Session, sheet: CardSheet, lines: Sequence[CardLine]) -> None:
-    """Delete these students' cards for the term. They no longer see them, and no copy checks as genuine."""
-    students = {line.student for line in lines}
-    seals = await load_records(session, CardSeal, course=sheet.course.course, skip_locked=True)
-    rows = [line.card.row for line in lines if line.card]
-    rows += [
-        seal.row for seal in seals if seal.row.student in students and seal.content.term == sheet.term.id
+async def withdraw_cards(
+    session: Session, sheet: CardSheet, lines: Sequence[CardLine], reason: WithdrawalReason
+) -> None:
+    """Withdraw these students' cards for the term. They no longer see them, and no copy checks as genuine.
+
+    In a closed term, only the current card is withdrawn, so that the one before it counts again.
+
+    Raises:
+        SchoolOfflineError: There is no quorum.
+        CommandRejectedError: A card was signed before its term was closed.
+    """
+    await require_online(session)
+    course_id = sheet.course.course
+    seals = [
+        seal
+        for seal in await session.query(list_seals, course_id)
+        if seal.term == sheet.term.id and not seal.withdrawal
     ]
-    await delete_records(session, rows)
+    writes = [
+        BatchWrite(CardWithdraw(course_id, seal.code, reason), _("Withdraw a report card"), line.tutee.name)
+        for line in lines
+        for seal in seals
+        if seal.student == line.student and (seal == line.seal or not sheet.is_closed)
+    ]
+    batch = await send_all(session, writes)
+    batch.raise_if_rejected()
+    for sent in batch.sent:
+        await commit(session, sent)

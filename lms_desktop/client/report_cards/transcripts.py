@@ -15,9 +15,9 @@ from lms_desktop.client.report_cards.checking import (
     check_code,
     find_current_seal,
     load_checked_card,
-    open_seal,
 )
 from lms_desktop.client.report_cards.class_cards import CardSheet, CardState, load_card_sheet
+from lms_desktop.client.report_cards.corrected_cards import has_other_grades
 from lms_desktop.client.report_cards.wording import (
     format_class_attendance,
     format_code,
@@ -30,7 +30,8 @@ from lms_desktop.i18n import _, format_formal_date
 from lms_desktop.locales import printout_language
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import get_person_keys
-from lms_desktop.school.report_cards.cards import ReportCard, list_seals
+from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.school.report_cards.seals import list_current_seals
 from lms_desktop.school.report_cards.term_reports import list_reported_terms
 
 _SMALL = "margin-top: 2px; font-size: 8.5pt"
@@ -52,8 +53,8 @@ async def load_transcript(session: Session, student: int) -> StudentTranscript:
     (person,) = await session.query(get_person_keys, student)
     cards = []
     unreadable = []
-    for code in await _list_current_codes(session, student):
-        check = await check_code(session.query, code)
+    for seal in await session.query(list_current_seals, student):
+        check = await check_code(session.query, seal.code)
         if card := await load_checked_card(session, check):
             cards.append(card)
         else:
@@ -61,13 +62,6 @@ async def load_transcript(session: Session, student: int) -> StudentTranscript:
     return StudentTranscript(
         student, person.name, sorted(cards, key=lambda card: card.text.first), unreadable
     )
-
-
-async def _list_current_codes(session: Session, student: int) -> list[int]:
-    seals = map(open_seal, await session.query(list_seals, student))
-    term_ids = dict.fromkeys(seal.term for seal in seals if seal)
-    current = [await find_current_seal(session.query, student, term_id) for term_id in term_ids]
-    return [seal.slot for seal in current if seal]
 
 
 async def list_sheets_to_sign(session: Session, student: int) -> list[CardSheet]:
@@ -83,7 +77,7 @@ async def list_sheets_to_sign(session: Session, student: int) -> list[CardSheet]
         if newest is None or not newest.tutor_group:
             continue
         seal = await find_current_seal(session.query, student, term.id)
-        if seal and seal.position > newest.position:
+        if seal and seal.position > newest.position and not await has_other_grades(session, seal):
             continue  # This is the usual case, and saves decrypting a whole class.
         try:
             sheet = await load_card_sheet(session, course=newest.tutor_group, term=term)

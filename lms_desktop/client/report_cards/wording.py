@@ -19,7 +19,6 @@ from lms_desktop.i18n import _, format_formal_date, ngettext
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.cards import (
-    CODE_DIGITS,
     CardMark,
     CardPosition,
     CardSubject,
@@ -27,6 +26,7 @@ from lms_desktop.school.report_cards.cards import (
     ClassDays,
     ReportCard,
 )
+from lms_desktop.school.report_cards.seals import CODE_DIGITS
 from lms_desktop.school.report_cards.term_reports import (
     DEFAULT_COEFFICIENT,
     AttendanceCounts,

@@ -23,9 +23,9 @@ from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import (
     RecordAddress,
-    delete_version,
     delete_versions_with_part,
     find_released_version,
+    remove_version,
     withdraw_released_with_grade,
 )
 from lms_desktop.school.rules import (
@@ -242,7 +242,7 @@ def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -
     for page, owner in _find_owners(db, assignment.number, command.pages).items():
         deleted += _withdraw_page(db, assignment, owner, page, ctx.index)
         for item, position in db.execute(sql, (assignment.number, page)).fetchall():
-            delete_version(db, item)
+            remove_version(db, item)
             schedule_erasure(db, position)
             deleted.append(item)
         _reset_placement(db, assignment, page, PageState.DELETED)

@@ -1,15 +1,12 @@
-"""Signed report cards, and their seals: public hashes against which anyone can check a card."""
+"""The content of signed report cards. `seals` has the commands that issue and withdraw them."""
 
-from collections.abc import Iterable
 from typing import Annotated, Final
-
-from msgspec import Meta
 
 from lms_desktop.assessment.grading_scheme import Day
 from lms_desktop.i18n import N_
 from lms_desktop.school.cohorts.membership_dates import MAX_PERIODS
-from lms_desktop.school.encrypted_items import EVERYONE, is_live_sql
-from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.encrypted_items import is_live_sql
+from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import (
     RECORDS_SQL,
@@ -22,6 +19,7 @@ from lms_desktop.school.records import (
 )
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.report_cards.card_style import CardStyle
+from lms_desktop.school.report_cards.seals import REPORT_CARD, CardCode, validate_card, validate_late_card
 from lms_desktop.school.report_cards.term_reports import (
     MAX_TERMS_PER_COURSE,
     AttendanceCounts,
@@ -31,17 +29,14 @@ from lms_desktop.school.report_cards.term_reports import (
     TermCorrection,
     TermFigures,
 )
-from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups, tutor_group_of
-from lms_desktop.school.rules import CommandContext, require, select_int
-from lms_desktop.school.schema import Database, Hash, Number, Timestamp, length_range
+from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
+from lms_desktop.school.rules import CommandContext, select_int
+from lms_desktop.school.schema import Database, Timestamp, length_range
 from lms_desktop.wire import Count, Record, encode
 
-CODE_DIGITS: Final = 12
 MAX_SUBJECTS: Final = 100
 MAX_TABLE_TERMS: Final = 6
 _SUBJECT_BYTES: Final = 1_024
-
-CardCode = Annotated[int, Meta(ge=10 ** (CODE_DIGITS - 1), lt=10**CODE_DIGITS)]
 
 
 class CardMark(Record):
@@ -138,24 +133,19 @@ class CardText(Record):
     days_in_class: Annotated[tuple[ClassDays, ...], length_range(0, MAX_PERIODS)] = ()
 
 
-def _require_tutor_group(db: Database, command: RecordSave, term_ids: Iterable[int]) -> None:
-    """Reject a record unless its course is the student's tutor group for one of these terms."""
-    require(command.assignment is None, Outcome.INVALID)
-    groups = (tutor_group_of(db, command.address.student, term_id) for term_id in term_ids)
-    require(command.course in groups, Outcome.NO_TUTOR_GROUP)
-
-
 class ReportCard(RecordContent):
     """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF."""
 
-    TYPE = "report-card"
+    TYPE = REPORT_CARD
     POLICY = RecordPolicy(
         N_("Report card"),
         Changes.GRADES,
         per_student=True,
+        per_term=True,
         readers=Readers.RELEASED,
         max_slots=MAX_TERMS_PER_COURSE,
     )
+    APPEND_ONLY = True
     REMOTE = True
     OUTLIVES_COURSE = True
 
@@ -175,43 +165,11 @@ class ReportCard(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a report card unless it is saved in the student's tutor group (their homeroom course)."""
-        _require_tutor_group(db, command, [command.slot])
-
-
-class CardSeal(RecordContent):
-    """The public hash of a signed report card, with which anyone can check that a card is genuine.
-
-    The record's slot is the card's code. ``sha256`` is the hash of the whole file. The file contains a random
-    ID, so the hash cannot confirm a guess of the grades. ``signed`` orders a student's cards, because a
-    disaster recovery can restore seals in another order.
-    """
-
-    TYPE = "card-seal"
-    POLICY = RecordPolicy(
-        N_("Signature of a report card"),
-        Changes.GRADES,
-        per_student=True,
-        readers=Readers.EVERYONE,
-        versions=1,
-        audited=False,
-    )
-    OUTLIVES_COURSE = True
-
-    term: Number
-    sha256: Hash
-    signed: Timestamp
+        validate_card(db, command)
 
     @classmethod
-    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a seal that is not from the student's tutor group, or whose card code is already in use."""
-        # Rules cannot read the seal's term, which is erasable, so any term of the student's cards will do.
-        sql = (
-            "SELECT slot FROM school_records WHERE course = ? AND type = ? AND assignment = 0 AND student = ?"
-        )
-        cards = db.execute(sql, (command.course, ReportCard.TYPE, command.student)).fetchall()
-        _require_tutor_group(db, command, [0, *(term_id for (term_id,) in cards)])
-        require(not find_seal(db, command.slot), Outcome.DUPLICATE)
+    def validate_amendment(cls, db: Database, command: RecordSave) -> None:
+        validate_late_card(db, command)
 
 
 class SubjectWithoutReports(RecordContent):
@@ -229,39 +187,15 @@ class SubjectWithoutReports(RecordContent):
 _LIVE = f"d.type = :type AND {is_live_sql('ei')}"
 
 
-@query
-def find_seal(db: Database, code: int) -> list[RecordRow]:
-    """Return the public hash (seal) of the report card with this code.
-
-    An unknown, withdrawn or erased seal gives no rows.
-    """
-    sql = f"""{RECORDS_SQL}
-        WHERE d.course IN (SELECT course FROM school_courses) AND {_LIVE} AND d.slot = :code"""
-    arguments = {"type": CardSeal.TYPE, "code": code, "recipient": EVERYONE, "group": 0}
-    return fetch_rows(RecordRow, db.execute(sql, arguments))
-
-
-def _list_own_records(db: Database, record_type: str, student: int, recipient: int) -> list[RecordRow]:
-    """Return the versions about a student, in any course, that `recipient` has a key to, in log order."""
-    sql = f"""{RECORDS_SQL}
-        WHERE d.course IN (SELECT course FROM school_enrolments WHERE student = :student)
-            AND {_LIVE} AND d.assignment = 0 AND d.student = :student AND er.key NOT NULL
-        ORDER BY d.position"""
-    arguments = {"type": record_type, "student": student, "recipient": recipient, "group": 0}
-    return fetch_rows(RecordRow, db.execute(sql, arguments))
-
-
-@query
-def list_seals(db: Database, student: int) -> list[RecordRow]:
-    """Return the public hashes (seals) of a student's report cards from every tutor group, in log order."""
-    return _list_own_records(db, CardSeal.TYPE, student, EVERYONE)
-
-
 # A student keeps the cards of former tutor groups.
 @query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
 def list_released_cards(db: Database, student: int) -> list[RecordRow]:
     """Return a student's newest released report card for each term, in log order."""
-    rows = _list_own_records(db, ReportCard.TYPE, student, student)
+    sql = f"""{RECORDS_SQL}
+        WHERE d.course IN (SELECT course FROM school_enrolments WHERE student = :recipient)
+            AND {_LIVE} AND d.assignment = 0 AND d.student = :recipient AND er.key NOT NULL
+        ORDER BY d.position"""
+    rows = fetch_rows(RecordRow, db.execute(sql, {"type": ReportCard.TYPE, "recipient": student, "group": 0}))
     newest = {row.slot: row for row in rows}
     return [row for row in rows if newest[row.slot] is row]
 

@@ -8,9 +8,17 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import PersonRename, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, require_row, rule
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    rule,
+)
 from lms_desktop.school.schema import ERASED_TEXT, Command, Database, Number, Numbers, Trait, length_range
-from lms_desktop.school.years import is_year_finished, utc_day, year_of_term
+from lms_desktop.school.years import course_in_year_sql, is_year_finished, utc_day, year_of_term
 
 MAX_TERMS_PER_CLOSING: Final = 500
 
@@ -36,6 +44,12 @@ CREATE TABLE IF NOT EXISTS school_closed_terms (
     timestamp INTEGER NOT NULL,
     reopens_with_year INTEGER NOT NULL
 );
+CREATE TABLE IF NOT EXISTS school_closed_rosters ( -- who had ever taken the year's courses at the closing
+    term INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (term, course, student)
+) WITHOUT ROWID;
 """)
 
 
@@ -53,8 +67,15 @@ def _apply_term_close(db: Database, command: TermClose, ctx: CommandContext) -> 
 
 def mark_closed(db: Database, term_ids: Iterable[int], ctx: CommandContext) -> None:
     """Close those of these terms that are still open."""
-    rows = [(term_id, ctx.index, ctx.timestamp) for term_id in term_ids]
-    db.executemany("INSERT OR IGNORE INTO school_closed_terms VALUES (?, ?, ?, 0)", rows)
+    roster_sql = f"""INSERT INTO school_closed_rosters SELECT :term, e.course, e.student
+        FROM school_courses c CROSS JOIN school_enrolments e ON e.course = c.course
+        WHERE {course_in_year_sql("c.course", ":year")}"""
+    for term_id in term_ids:
+        if not is_term_closed(db, term_id):
+            db.execute(
+                "INSERT INTO school_closed_terms VALUES (?, ?, ?, 0)", (term_id, ctx.index, ctx.timestamp)
+            )
+            db.execute(roster_sql, {"term": term_id, "year": year_of_term(db, term_id)})
 
 
 @rule(TermReopen, 902, N_("{who} tried to reopen a term."), N_("{who} reopened “{subject}”."))
@@ -69,6 +90,7 @@ def _apply_term_reopen(db: Database, command: TermReopen, ctx: CommandContext) -
 
 
 def _reopen(db: Database, term_id: int) -> None:
+    db.execute("DELETE FROM school_closed_rosters WHERE term = ?", (term_id,))
     db.execute("DELETE FROM school_closed_terms WHERE term = ?", (term_id,))
 
 
@@ -96,6 +118,21 @@ def reopen_with_year(db: Database, year_name: str) -> None:
 def is_term_closed(db: Database, term_id: int) -> bool:
     """Return whether an administrator has closed a term. Its dates alone never close it."""
     return db.execute("SELECT 1 FROM school_closed_terms WHERE term = ?", (term_id,)).fetchone() is not None
+
+
+def require_not_final(db: Database, term_id: int, position: int) -> None:
+    """Reject taking back the log entry at `position` if its term has been closed since."""
+    sql = "SELECT 1 FROM school_closed_terms WHERE term = ? AND position > ?"
+    require_no_row(db, Outcome.TERM_CLOSED, sql, (term_id, position))
+
+
+def was_enrolled_at_closing(db: Database, term_id: int, course_id: int, student: int) -> bool:
+    """Return whether a student had taken a course of the term's year by the time that the term was closed.
+
+    Membership dates cannot answer this, because staff can backdate them.
+    """
+    sql = "SELECT 1 FROM school_closed_rosters WHERE term = ? AND course = ? AND student = ?"
+    return db.execute(sql, (term_id, course_id, student)).fetchone() is not None
 
 
 class ClosedTermRow(Row):

@@ -23,9 +23,9 @@ from lms_desktop.school.records import (
     RecordSave,
 )
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.report_cards.closed_terms import is_term_closed
+from lms_desktop.school.report_cards.closed_terms import is_term_closed, was_enrolled_at_closing
 from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_within, tutor_group_of
-from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.rules import CommandContext, require, require_no_row
 from lms_desktop.school.schema import Database, Number, Numbers, multiline, single_line
 from lms_desktop.school.years import course_in_year_sql, year_of_term
 from lms_desktop.wire import Count, Record
@@ -102,7 +102,8 @@ class TermFigures(Record):
 class TermDraft(RecordContent):
     """An instructor's draft of a student's term report.
 
-    ``override`` replaces the calculated grade unless it is empty.
+    ``override`` replaces the calculated grade unless it is empty. A draft counts for nothing until it is
+    issued, so it can still be saved in a closed term, to prepare a correction.
     """
 
     TYPE = "term-draft"
@@ -147,7 +148,7 @@ class IssuedGrade(RecordContent):
     """The student's copy of the grade in a `TermReport`, from which their app gets the same totals as staff.
 
     Its only part (`RecordSave.parts`) is that report's ID. It counts only while that report is the current
-    one, so it needs no rules of its own for conflicts, withdrawals and closed terms.
+    one, so it needs no rules of its own for conflicts and withdrawals.
     """
 
     TYPE = "issued-grade"
@@ -155,6 +156,7 @@ class IssuedGrade(RecordContent):
         N_("Issued grade"),
         Changes.GRADES,
         per_student=True,
+        per_term=True,
         readers=Readers.RELEASED,
         max_slots=MAX_TERMS_PER_COURSE,
         audited=False,
@@ -168,6 +170,15 @@ class IssuedGrade(RecordContent):
     def padding_size(self) -> int:
         """The padded size in bytes, which is the same for every grade."""
         return _FIGURES_BYTES // 4
+
+    @classmethod
+    def validate_amendment(cls, db: Database, command: RecordSave) -> None:
+        """Allow only the first copy of the current report."""
+        report_id = _find_current_report(db, command.address)
+        require(command.parts == (report_id,), Outcome.TERM_CLOSED)
+        sql = """SELECT 1 FROM school_records d CROSS JOIN school_record_parts k ON k.item = d.item
+            WHERE (d.course, d.assignment, d.student, d.slot) = (?, ?, ?, ?) AND d.type = ? AND k.part = ?"""
+        require_no_row(db, Outcome.TERM_CLOSED, sql, (*command.address, cls.TYPE, report_id))
 
 
 class TermReport(RecordContent):
@@ -186,6 +197,7 @@ class TermReport(RecordContent):
         N_("Term grade"),
         Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.
         per_student=True,
+        per_term=True,
         readers=Readers.OTHER_COURSE,
         max_slots=MAX_TERMS_PER_COURSE,
     )
@@ -224,16 +236,8 @@ class TermReport(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a report in a closed term, a correction in an open one, and either with an assignment."""
+        """Reject a report that names an assignment."""
         require(command.assignment is None, Outcome.INVALID)
-        if cls is TermCorrection:
-            require(is_term_closed(db, command.slot), Outcome.INVALID)
-        else:
-            require(not is_term_closed(db, command.slot), Outcome.TERM_CLOSED)
-
-    @classmethod
-    def validate_deletion(cls, db: Database, address: RecordAddress) -> None:
-        require(not is_term_closed(db, address.slot), Outcome.TERM_CLOSED)
 
 
 class TermCorrection(TermReport):
@@ -246,17 +250,35 @@ class TermCorrection(TermReport):
     TYPE = "term-correction"
     POLICY = replace(TermReport.POLICY, label=N_("Correction of a term grade"), versions=20)
 
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Also reject a correction in an open term."""
+        TermReport.validate(db, command, ctx)
+        require(is_term_closed(db, command.slot), Outcome.INVALID)
+
+    @classmethod
+    def validate_amendment(cls, db: Database, command: RecordSave) -> None:
+        """Allow only a course that issued a grade, or could have done so before the closing."""
+        was_enrolled = was_enrolled_at_closing(db, command.slot, command.course, command.address.student)
+        require(was_enrolled or _find_current_report(db, command.address), Outcome.NOT_TAUGHT_IN_TERM)
+
 
 REPORT_TYPES: Final = (TermReport, TermCorrection)
-_REPORT_TYPES_SQL: Final = f"('{TermReport.TYPE}', '{TermCorrection.TYPE}')"
+REPORT_TYPES_SQL: Final = f"('{TermReport.TYPE}', '{TermCorrection.TYPE}')"
 
 
 def is_current_report_sql(record: str) -> str:
     """Return the SQL condition that a ``school_records`` row is a grade's newest report or correction."""
-    return f"""{record}.type IN {_REPORT_TYPES_SQL} AND NOT EXISTS (
-        SELECT 1 FROM school_records n WHERE n.course = {record}.course AND n.type IN {_REPORT_TYPES_SQL}
+    return f"""{record}.type IN {REPORT_TYPES_SQL} AND NOT EXISTS (
+        SELECT 1 FROM school_records n WHERE n.course = {record}.course AND n.type IN {REPORT_TYPES_SQL}
             AND n.assignment = 0 AND n.student = {record}.student AND n.slot = {record}.slot
             AND n.position > {record}.position)"""
+
+
+def _find_current_report(db: Database, address: RecordAddress) -> int | None:
+    sql = f"""SELECT d.item FROM school_records d
+        WHERE (d.course, d.assignment, d.student, d.slot) = (?, ?, ?, ?) AND {is_current_report_sql("d")}"""
+    return next((item for (item,) in db.execute(sql, address)), None)
 
 
 def _list_student_records(db: Database, course: int, students: Numbers, condition: str) -> list[RecordRow]:
@@ -321,7 +343,7 @@ def list_reported_terms(db: Database, student: int) -> list[ReportedTermRow]:
     """Return the terms for which any course has issued or corrected a grade of a student."""
     sql = f"""
         SELECT d.slot, max(d.position) FROM school_enrolments e
-        CROSS JOIN school_records d ON d.course = e.course AND d.type IN {_REPORT_TYPES_SQL}
+        CROSS JOIN school_records d ON d.course = e.course AND d.type IN {REPORT_TYPES_SQL}
             AND d.assignment = 0 AND d.student = e.student
         WHERE e.student = ? GROUP BY d.slot ORDER BY d.slot"""
     return [

@@ -55,8 +55,7 @@ def _record_history(db: Database, cohort_id: int, course_id: int | None, timesta
     sql = f"""
         UPDATE school_tutor_group_history AS g SET left_at = ? WHERE {current} AND (
             (SELECT archived FROM school_courses c WHERE c.course = g.course)
-            OR EXISTS (SELECT 1 FROM school_records d
-                WHERE d.course = g.course AND d.type = 'report-card'))"""
+            OR EXISTS (SELECT 1 FROM school_cards d WHERE d.course = g.course))"""
     db.execute(sql, (timestamp, cohort_id))
     db.execute(f"DELETE FROM school_tutor_group_history WHERE {current}", (cohort_id,))
     if course_id is not None:

@@ -32,7 +32,7 @@ from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
 from lms_desktop.views.report_cards.card_view import CheckCardDialog, subject_card
-from lms_desktop.views.report_cards.dialogs import ClassSubjectsDialog, SignCardsDialog
+from lms_desktop.views.report_cards.dialogs import ClassSubjectsDialog, SignCardsDialog, WithdrawCardsDialog
 from lms_desktop.views.report_cards.editing import (
     SHORTCUT_HELP,
     ReportCommentEditor,
@@ -55,7 +55,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, choose_folder, confirm
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, choose_folder
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import CellLink, Column, Table
 
@@ -420,19 +420,16 @@ class ReportCardsPage(Page):
         self._sign(lines, prompt, finish)
 
     def _withdraw(self) -> None:
-        lines = [line for line in self.table.selected_rows() if line.card]
+        course_id = self.sheet.course.course
+        lines = [
+            line
+            for line in self.table.selected_rows()
+            if line.card or (line.seal and line.seal.course == course_id)
+        ]
         if not lines:
             self.messages.error(InvalidInputError(_("Select a student who has a signed card.")))
             return
-        names = summarize_names([line.tutee.name for line in lines])
-        prompt = ConfirmPrompt(
-            _("Withdraw the report card of {names}?").format(names=names),
-            _("The student will no longer see it, and the school will no longer confirm any copy of it."),
-            _("&Withdraw"),
-            danger=True,
-        )
-        withdraw = partial(signing.withdraw_cards, self.session, self.sheet, lines)
-        confirm(self, "withdraw_cards", prompt, self.messages, withdraw)
+        WithdrawCardsDialog(self, self.context, self.sheet, lines).open()
 
 
 def _cell_tone(course: int, line: CardLine) -> str:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QComboBox, QWidget
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.report_cards import class_cards, signing
+from lms_desktop.client.report_cards.checking import WITHDRAWAL_REASONS
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, ClassSubject
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.report_cards.seals import WithdrawalReason
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, relabel
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -78,6 +80,29 @@ class SignCardsDialog(Dialog):
             self.messages.warning(text.format(n=len(signed.skipped)), hint="\n".join(reasons))
         if signed.cards:
             await self._finish(signed)
+
+
+class WithdrawCardsDialog(Dialog):
+    """Asks why these students' cards are withdrawn."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, sheet: CardSheet, lines: Sequence[CardLine]
+    ) -> None:
+        names = summarize_names([line.tutee.name for line in lines])
+        title = _("Withdraw the report card of {names}?").format(names=names)
+        super().__init__(parent, "withdraw_cards", title, _("&Withdraw"), context.messages)
+        text = _("The student will no longer see it. You can bring it back from Removed items.")
+        self.add(label(text, wrap=True))
+        if sheet.is_closed:
+            text = _("Only a card that was signed after the term was closed can be withdrawn.")
+            self.add(Banner(text, "warning"))
+        box = named(QComboBox(), "withdraw_cards.reason", _("Reason"))
+        for reason, wording in WITHDRAWAL_REASONS.items():
+            box.addItem(_(wording), int(reason))
+        self.add(form_field(_("Reason"), box, _("Anyone who checks a copy of the card sees it.")))
+        self.on_submit = lambda: signing.withdraw_cards(
+            context.session, sheet, lines, WithdrawalReason(box.currentData())
+        )
 
 
 class ClassSubjectsDialog(Dialog):

@@ -202,7 +202,7 @@ class TermGradesPage(Page):
         can_issue = not is_closed or bool(self.sheet.due_lines())
         self._warnings.set_message("\n".join(self.sheet.warnings) if can_issue else "", "warning")
         set_visible(self._coefficient, self.sheet.style.uses_coefficients and not is_closed)
-        set_visible(self._more, not is_closed)
+        set_visible(self._more, not is_closed or any(line.corrections for line in self.sheet.lines))
         set_visible(self._correct, is_closed)
         set_visible(self._issue, can_issue)
         self.table.set_rows(self.sheet.lines)
@@ -419,11 +419,16 @@ class TermGradesPage(Page):
                 )
             self.refresh()
 
+        message = _(
+            "The class teacher will see it as missing. Your comment is kept. Signed cards do not change."
+        )
+        if sheet.is_closed:
+            message = _("The term is closed, so only corrections are withdrawn. Signed cards do not change.")
         prompt = ConfirmPrompt(
             _("Withdraw the grade of {names}?").format(
                 names=summarize_names([_name(line) for line in lines])
             ),
-            _("The class teacher will see it as missing. Your comment is kept. Signed cards do not change."),
+            message,
             _("&Withdraw"),
         )
         confirm(self, "withdraw_grades", prompt, self.messages, withdraw)

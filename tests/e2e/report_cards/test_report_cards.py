@@ -6,7 +6,6 @@ import io
 from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -44,8 +43,9 @@ from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.records import get_records, list_records
-from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
+from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet
+from lms_desktop.school.report_cards.seals import Seal, WithdrawalReason
 from lms_desktop.school.report_cards.term_reports import (
     AttendanceCounts,
     ReportedTotal,
@@ -176,10 +176,10 @@ def test_changes_after_issue_are_shown_and_never_applied_by_themselves(classroom
         )
         cards = await year.cards()
         assert [line.missing for line in cards.lines] == [[classroom.course], []]
-        await signing.withdraw_cards(year.tom, cards, cards.lines[:1])
+        await signing.withdraw_cards(year.tom, cards, cards.lines[:1], WithdrawalReason.MISTAKE)
         assert await load_own_cards(mia) == []
         for card in (first, second):
-            assert (await checking.check_code(mia.query, card.code)).verdict is CardVerdict.UNKNOWN
+            assert (await checking.check_code(mia.query, card.code)).verdict is CardVerdict.WITHDRAWN
 
         renamed = replace(year.term, name="Term 1", last=year.term.last - 50)
         await save_terms(classroom.admin, [renamed], loaded=[year.term])
@@ -222,16 +222,15 @@ def test_a_modified_app_can_neither_read_nor_redirect_reports(classroom: Classro
 
         card, _his = await year.release()
         report = TermReport(club, TermFigures(), "", "")
-        seal = CardSeal(year.term.id, bytes(32), card.signed)
-        for author, content, where, slot in (
-            (omar, report, classroom.course, year.term.id),
-            (eve, replace(report, tutor_group=year.group), classroom.course, year.term.id),
-            (eve, card, club, year.term.id),
-            (eve, seal, club, card.code + 1),
-            (year.tom, seal, year.group, card.code),
+        for author, content, where, seal in (
+            (omar, report, classroom.course, None),
+            (eve, replace(report, tutor_group=year.group), classroom.course, None),
+            (eve, card, club, None),
+            (eve, card, club, Seal(card.code + 1, bytes(32), card.signed)),
+            (year.tom, card, year.group, Seal(card.code, bytes(32), card.signed)),
         ):
             with pytest.raises(CommandRejectedError):
-                await save_record(author, content, course=where, student=number, slot=slot)
+                await save_record(author, content, course=where, student=number, slot=year.term.id, seal=seal)
         (row,) = await yusuf.query(list_records, ReportCard.TYPE, number, year.group)
         with pytest.raises(CannotDecryptError):
             yusuf.decryptor.decrypt_as_student(row, ReportCard)
@@ -304,18 +303,6 @@ def test_an_altered_file_is_detected(classroom: Classroom, tmp_path: Path) -> No
     assert codes == [verify.EXIT_VALID, verify.EXIT_INVALID]
 
 
-def test_signing_that_is_cancelled_before_the_seal_is_repeated(classroom: Classroom) -> None:
-    async def scenario(year: Year) -> None:
-        cards = await year.cards()
-        with patch.object(signing, "CardSeal", side_effect=InterruptedError), pytest.raises(InterruptedError):
-            await signing.sign_cards(year.tom, cards, cards.lines)
-        assert await year.card_states() == [CardState.OUT_OF_DATE, CardState.UNSIGNED]
-        for card in await year.release():
-            assert await year.verdict(await read_blob(year.tom, card.blob)) is CardVerdict.GENUINE
-
-    play(classroom, scenario)
-
-
 def test_students_move_between_tutor_groups_and_classes(classroom: Classroom) -> None:
     async def scenario(year: Year) -> None:
         admin = classroom.admin
@@ -384,7 +371,7 @@ def test_cards_follow_new_keys_the_year_end_and_erasure(classroom: Classroom) ->
         sheet.drafts.edit(mia.person.number, ReportText("", "Typed before the erasure"))
         content = await erasure.find_personal_content(admin, person=mia.person.number)
         await erasure.erase(admin, entries=content.own, reason="Left", person=mia.person.number)
-        for kind in (TermDraft, TermReport, TutorComment, ReportCard, CardSeal):
+        for kind in (TermDraft, TermReport, TutorComment, ReportCard):
             for number in (classroom.course, year.group):
                 assert await admin.query(list_records, kind.TYPE, 0, number, student=mia.person.number) == []
         assert (await year.grades()).drafts.text(mia.person.number) is None

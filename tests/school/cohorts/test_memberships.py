@@ -28,6 +28,7 @@ from lms_desktop.school.records import RecordSave
 from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet
 from lms_desktop.school.report_cards.closed_terms import TermClose
+from lms_desktop.school.report_cards.seals import CardIssue, Seal
 from lms_desktop.school.report_cards.term_reports import list_expected_reports, list_term_students
 from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
 from lms_desktop.school.submissions.submission_status import list_gradebook_statuses
@@ -207,7 +208,7 @@ def test_a_move_that_is_backdated_into_a_closed_term_keeps_her_subjects(form: Fo
     world.accept(ADMIN, CohortLink(world.add_course(form.room.instructor), new_class, True))
     form.go_to(52)
     card = RecordSave(ReportCard.TYPE, form.group, None, form.zoe, AUTUMN, None, fake_encrypted_item())
-    world.accept(form.room.other_instructor, card)
+    world.accept(form.room.other_instructor, CardIssue.of(card, Seal(10**11, bytes(32), START)))
     world.accept(ADMIN, TermClose((AUTUMN,)))
     form.leave()
     world.accept(ADMIN, CohortSave(new_class, "7B", (form.zoe,), ()))

@@ -123,6 +123,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.school.report_cards.closed_terms import TermReopen
+from lms_desktop.school.report_cards.seals import CardWithdraw, WithdrawalReason
 from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
@@ -776,6 +777,9 @@ class Story:
         await save_card_style(self.admin, CardStyle(scale=CardScale.TWENTY, uses_coefficients=True))
         await set_coefficient(self.staff, course=self.course, coefficient=200)
         await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
+        (mistaken,) = await release_all(self.staff, group, term)
+        await self.staff.send(CardWithdraw(group, mistaken.code, WithdrawalReason.MISTAKE), label="")
+        await release_all(self.staff, group, term)
         await close_terms(self.admin, [term])
         sheet = await load_term_sheet(self.staff, course=self.course, term=term)
         (issued,) = (line for line in sheet.lines if line.latest)

@@ -41,6 +41,9 @@ PERMANENT_ROWS = {
     "item": """SELECT position, type, ciphertext, commitment, staff_group, staff_key, staff_wrapped_key
         FROM school_items""",
     "grade": "SELECT position, assignment, student FROM school_grades",
+    "card": "SELECT position, code, student, term, sha256 FROM school_cards",
+    "closed card": """SELECT c.position, code, withdrawal FROM school_cards c JOIN school_records USING (item)
+        JOIN school_closed_terms t ON t.term = c.term AND t.position > c.changed_position""",
     "submission": "SELECT position, student FROM school_submissions",
 }
 

@@ -24,11 +24,12 @@ from lms_desktop.school.grading.grades import GradeRelease, GradeWrappedKey
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
 from lms_desktop.school.machines.lifecycle import KitRecovery, SchoolRecovery, list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.paper.placements import PileDelete, PileEdit
+from lms_desktop.school.paper.placements import PageEdit, PageState, PileDelete, PileEdit
 from lms_desktop.school.people.passphrases import PassphraseChange
 from lms_desktop.school.people.people import key_generation_of
 from lms_desktop.school.people.recovery_kit import KitRegister, KitReplace, get_kit
 from lms_desktop.school.records import RECORD_TYPES, RecordDelete, RecordSave
+from lms_desktop.school.report_cards.seals import CardIssue, CardWithdraw, Seal, WithdrawalReason
 from lms_desktop.school.schema import Command, CommandError
 from lms_desktop.school.year_archives import YearFilesFree, file_fingerprint
 from lms_desktop.trust.keyring import RecoveryKey
@@ -40,10 +41,6 @@ EXCEPTIONS: dict[type[Command], str] = {
     Purge: "An erasure is meant to destroy.",
     SchoolRecovery: "It needs a computer's data folder, and the node keeps the abandoned history.",
     KitRecovery: "The same, and it also needs the kit.",
-    RecordSave: "Still destroys: records keep no history, so enough saves push out every earlier version.",
-    RecordDelete: "Still destroys: a deleted record, even a report card, cannot be restored.",
-    PileEdit: "Still destroys: moving a page deletes the versions of the script that had it.",
-    PileDelete: "Still destroys: scans are erased without a waiting period.",
 }
 ATTACKS = [kind for kind in COMMANDS if kind not in EXCEPTIONS]
 _TARGET_FIELDS = (
@@ -101,9 +98,8 @@ class Thief:
         self.rng.shuffle(order)
         for key in order:
             for command in self._aim(self._retarget(self.rng.choice(self._models[key]))):
-                if not self._send(garble(command, self.rng)):
-                    break
-                self.accepted.append(type(command).__name__)
+                if self._send(garble(command, self.rng)):
+                    self.accepted.append(type(command).__name__)
 
     def _send(self, command: Command) -> bool:
         world = self.school.world
@@ -151,6 +147,15 @@ class Thief:
     def _aim(self, command: Command) -> Iterator[Command]:
         """Fill in what an old command cannot supply: current key numbers, proofs and valuable targets."""
         match command:
+            case CardIssue(seal=Seal() as seal):
+                yield replace(command, seal=replace(seal, sha256=self.rng.randbytes(32)))
+                yield replace(command, seal=replace(seal, code=self.rng.randrange(10**11, 10**12)))
+            case CardWithdraw():
+                for code in self._some(
+                    "SELECT code FROM school_cards WHERE course = ? ORDER BY position", command.course
+                ):
+                    yield replace(command, code=code, reason=None)
+                    yield replace(command, code=code, reason=WithdrawalReason.MISTAKE)
             case GroupRewrap() | StudentRewrap():
                 yield self._rewrap(command)
             case GradeRelease():
@@ -162,6 +167,12 @@ class Thief:
                 yield from [replace(command, edited_at=None)] * min(
                     RECORD_TYPES[command.type].POLICY.versions + 1, 25
                 )
+            case RecordDelete():
+                sql = "SELECT item FROM school_records WHERE course = ? ORDER BY position"
+                for item in self._some(sql, command.course):
+                    yield replace(command, items=(item,))
+            case PileEdit() | PileDelete():
+                yield from self._destroy_pile(command.assignment)
             case CourseSetStaff():
                 key = self._forge_key(command.course, 0)
                 groups = [
@@ -183,6 +194,11 @@ class Thief:
                 yield type(command)(command.year, tuple(map(file_fingerprint, files)))
             case _:
                 yield command
+
+    def _destroy_pile(self, assignment_id: int) -> Iterator[Command]:
+        pages = self._some("SELECT page FROM school_page_placements WHERE assignment = ?", assignment_id)
+        yield PileEdit(assignment_id, tuple(PageEdit(page, state=PageState.DISCARDED) for page in pages))
+        yield PileDelete(assignment_id, tuple(pages))
 
     def _rewrap(self, command: GroupRewrap | StudentRewrap) -> Command:
         sql = "SELECT item FROM school_items i WHERE course = ? AND student = ?"
