@@ -21,12 +21,19 @@ class WaitingChange:
 
 
 async def load_waiting_changes(session: Session) -> list[WaitingChange]:
-    """Return the running waits, oldest first."""
+    """Return the running waits, oldest first, but with those for deleted scans last.
+
+    Deleting scans is routine, so only the course's instructors are told. All staff see every other wait.
+    """
     waits = await session.query(list_waits)
     if not waits:
         return []
     cancellable = {row.wait for row in await session.query(list_cancellable_waits, session.person.number)}
-    return [WaitingChange(row.wait, await _describe(session, row), row.wait in cancellable) for row in waits]
+    return [
+        WaitingChange(row.wait, await _describe(session, row), row.wait in cancellable)
+        for row in sorted(waits, key=lambda row: row.kind is WaitKind.PILE)
+        if row.kind is not WaitKind.PILE or row.wait in cancellable
+    ]
 
 
 async def _describe(session: Session, wait: WaitRow) -> str:
@@ -37,6 +44,8 @@ async def _describe(session: Session, wait: WaitRow) -> str:
             text = _("{name} is removing the work of {year} from all computers, not before {date}.")
             years = await session.query(list_years)
             year_name = next((year.name for year in years if year.id == wait.subject), "")
+        case WaitKind.PILE:
+            text = _("Scans that {name} deleted will be erased from Removed items, not before {date}.")
         case WaitKind.KIT:
             text = _("{name} printed a new recovery kit. It will replace the old one, not before {date}.")
         case WaitKind.PROBATION:

@@ -59,7 +59,6 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.quotas import add_declared_bytes, is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
-from lms_desktop.school.report_cards.closed_terms import is_term_closed, require_not_final
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -89,6 +88,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.school.year_archives import archive_year_sql
+from lms_desktop.school.years import is_term_closed, require_not_final
 from lms_desktop.trust.embargo import EMBARGOED_KEY_BYTES
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
 from lms_desktop.trust.primitives import KEY_BYTES

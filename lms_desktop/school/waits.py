@@ -41,6 +41,8 @@ class WaitKind(IntEnum):
     """A new recovery kit. The subject is its generation."""
     PROBATION = 2
     """The full powers of an administrator whom the kit appointed. The subject is the person's ID."""
+    PILE = 3
+    """Erasing deleted scans. The subject is the log index of the deletion."""
 
 
 class WaitState(IntEnum):
@@ -287,6 +289,7 @@ def _require_running(db: Database, wait_id: int) -> WaitRow:
     N_("{who} confirmed the end of the waiting period for freeing a year's files."),
     N_("{who} confirmed the end of the waiting period for a new recovery kit."),
     N_("{who} confirmed the end of the waiting period for a new administrator."),
+    N_("{who} confirmed the end of the waiting period for erasing deleted scans."),
     signers=(PrincipalKind.MACHINE,),
 )
 def _apply_wait_witness(db: Database, command: WaitWitness, ctx: CommandContext) -> RuleResult:
@@ -309,6 +312,8 @@ def _apply_wait_witness(db: Database, command: WaitWitness, ctx: CommandContext)
     N_("{who} tried to cancel a change during its waiting period."),
     N_("{who} cancelled the freeing of a year's files."),
     N_("{who} cancelled a new recovery kit."),
+    N_("{who} cancelled the waiting period of a new administrator."),
+    N_("{who} cancelled the erasure of deleted scans."),
 )
 def _apply_wait_cancel(db: Database, command: WaitCancel, ctx: CommandContext) -> RuleResult:
     wait = _require_running(db, command.wait)

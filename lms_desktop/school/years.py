@@ -16,7 +16,7 @@ from lms_desktop.school.deadlines import DAY, DaySpan
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.rules import register_tables, require, require_row, select_int
+from lms_desktop.school.rules import register_tables, require, require_no_row, require_row, select_int
 from lms_desktop.school.schema import Database, Number, length_range, single_line
 from lms_desktop.wire import Count, Record
 
@@ -228,3 +228,14 @@ class CourseScope(Record):
 
 ALL_COURSES: Final = CourseScope()
 CURRENT_COURSES: Final = CourseScope(is_current=True)
+
+
+def is_term_closed(db: Database, term_id: int) -> bool:
+    """Return whether an administrator has closed a term. Its dates alone never close it."""
+    return db.execute("SELECT 1 FROM school_closed_terms WHERE term = ?", (term_id,)).fetchone() is not None
+
+
+def require_not_final(db: Database, term_id: int, position: int) -> None:
+    """Reject taking back the log entry at `position` if its term has been closed since."""
+    sql = "SELECT 1 FROM school_closed_terms WHERE term = ? AND position > ?"
+    require_no_row(db, Outcome.TERM_CLOSED, sql, (term_id, position))

@@ -405,17 +405,17 @@ def _build_scenario() -> Scenario:
         ADMIN,
         CalendarSave((SchoolYear(1, "2026–27", 100, 399),), (SchoolTerm(2, "2026–27", "Spring", 200, 299),)),
     )
+    tutor_group = world.add_course(instructor)
+    form = world.accept(ADMIN, CohortCreate("7B", (classroom.bo,)))
+    world.accept(ADMIN, ClassTeachersSet(form, tutor_group, (instructor,)))
+    card = RecordSave(REPORT_CARD, tutor_group, None, classroom.bo, 2, None, fake_encrypted_item())
+    world.accept(instructor, CardIssue.of(card, Seal(10**11, seed("first card"), START)))
     world.accept(ADMIN, CalendarSave((SchoolYear(3, "2025–26", 10, 99),)))
     world.accept(ADMIN, YearFinish(3))
     world.accept(ADMIN, YearFilesFree(3, (bytes(12),)))
     wait = list_waits(world.db)[-1]
     future = ("2191", 800_000, 800_100)
     world.accept(ADMIN, CalendarSave((SchoolYear(9, *future),), (SchoolTerm(9, "2191", *future),)))
-    tutor_group = world.add_course(instructor)
-    form = world.accept(ADMIN, CohortCreate("7B", (classroom.bo,)))
-    world.accept(ADMIN, ClassTeachersSet(form, tutor_group, (instructor,)))
-    card = RecordSave(REPORT_CARD, tutor_group, None, classroom.bo, 2, None, fake_encrypted_item())
-    world.accept(instructor, CardIssue.of(card, Seal(10**11, seed("first card"), START)))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))

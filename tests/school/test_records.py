@@ -65,16 +65,23 @@ def test_student_keeps_the_released_version_while_drafts_are_pruned(classroom: C
     assert visible(classroom, Mark, classroom.ann) == [released]
     assert visible(classroom, Mark, classroom.instructor) == drafts[-1:]
     assert visible(classroom, Mark, classroom.instructor, history=True) == [released, *drafts[-2:]]
-    assert len(encrypted_blob_manifests(classroom.world.db)) == 3
+    assert len(encrypted_blob_manifests(classroom.world.db)) == 5, "pruned versions keep their files"
 
 
-def test_linked_blob_is_kept_while_any_kept_version_links_it(classroom: Classroom) -> None:
+@pytest.mark.parametrize("kind", [Mark, Diary])
+def test_only_a_students_pruned_versions_lose_their_linked_blobs(
+    classroom: Classroom, kind: type[RecordContent]
+) -> None:
     address = classroom.course, classroom.assignment, classroom.ann, 0
-    for name in "abc":
-        blob, links = AttachedBlob(seed("list"), 10), (seed(name), seed("unchanged"))
-        command = RecordSave(Mark.TYPE, *address, None, fake_encrypted_item(), blob, linked_blobs=links)
-        classroom.world.accept(classroom.instructor, command)
-    assert set(linked_blob_manifests(classroom.world.db)) == set(map(seed, ("b", "c", "unchanged")))
+    author = classroom.ann if kind is Diary else classroom.instructor
+    files = [seed(str(number)) for number in range(kind.POLICY.versions + 1)]
+    for file in files:
+        links = file, seed("unchanged")
+        classroom.world.accept(
+            author, RecordSave(kind.TYPE, *address, None, fake_encrypted_item(student=1), linked_blobs=links)
+        )
+    kept = files[1:] if kind is Diary else files
+    assert set(linked_blob_manifests(classroom.world.db)) == {*kept, seed("unchanged")}
 
 
 def test_concurrent_edit_is_flagged_and_survives_a_delete(classroom: Classroom) -> None:

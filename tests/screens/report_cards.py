@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QLineEdit, QPushButton
 from lms_desktop.client.cohorts.memberships import load_dated_members
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.report_cards.figures import term_to_report
 from lms_desktop.client.report_cards.issuing import load_term_sheet
@@ -17,6 +18,7 @@ from lms_desktop.views.cohorts.class_teachers import ClassTeachersDialog, Record
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.cohorts.membership_dates import CorrectDatesDialog, MemberDatesDialog
 from lms_desktop.views.report_cards.card_view import CheckCardDialog
+from lms_desktop.views.report_cards.dialogs import WithdrawCardsDialog
 from lms_desktop.views.report_cards.school_dialogs import CloseTermDialog, open_card_style
 from lms_desktop.views.report_cards.subject_dialogs import CorrectGradeDialog
 from lms_desktop.views.screen.page import Route
@@ -71,6 +73,10 @@ async def report_card_screens(camera: Camera, school: DemoSchool) -> None:
     await open_card_style(page, page.context)
     await camera.capture_open_dialog("report-card-settings", window, "card_style")
     await camera.capture_dialog("close-term", window, CloseTermDialog(page, page.context, [term]))
+    signed = await load_card_sheet(ines, course=group, term=term)
+    await camera.capture_dialog(
+        "withdraw-card", window, WithdrawCardsDialog(page, page.context, signed, signed.lines[:1])
+    )
     check = CheckCardDialog(page, page.context)
     check.open()
     (number,) = check.findChildren(QLineEdit, "check_card.number")

@@ -1,11 +1,16 @@
-"""Lists and brings back a course's former drafts, unpublished items and ended reviews (instructors)."""
+"""Lists and brings back a course's former drafts, content, records, cards and reviews (instructors)."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from lms_desktop.client.batch import commit
 from lms_desktop.client.courses import drafts
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.courses.copier import Copier
+from lms_desktop.client.courses.record_history import RecordHistory
+from lms_desktop.client.errors import CannotDecryptError, ClientError
+from lms_desktop.client.records import load_copyable_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.decisions import DecisionRow, DecisionUndo, list_decisions
@@ -14,6 +19,11 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.drafts import DraftContent, list_removed_drafts, list_unpublished_revisions
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.records import record_label
+from lms_desktop.school.report_cards.seals import CardWithdraw, list_seals
 from lms_desktop.wire import InvalidDataError, decode
 
 _CONTENT_TYPES: dict[str, type[drafts.Content]] = {
@@ -29,7 +39,7 @@ class RemovedItem:
     """Something that was saved or decided at `timestamp` (Unix ms), and has since gone from view.
 
     Attributes:
-        restore: Saves it as a new draft, or reopens its review. None if that is not possible.
+        restore: Brings it back. None if that is not possible.
     """
 
     text: str
@@ -39,8 +49,10 @@ class RemovedItem:
 
 
 async def load_removed_items(session: Session, course_id: int) -> list[RemovedItem]:
-    """Return a course's removed items, newest first. Quizzes are not included."""
+    """Return a course's removed items, newest first."""
     items = await _load_drafts(session, course_id)
+    items += await _load_records(session, course_id)
+    items += await _load_cards(session, course_id)
     for revision in await session.query(list_unpublished_revisions, course_id):
         content = decode(_CONTENT_TYPES[revision.item_type], revision.content)
         text = _("Unpublished: “{title}”").format(title=content.title)
@@ -49,7 +61,7 @@ async def load_removed_items(session: Session, course_id: int) -> list[RemovedIt
     for row in await session.query(list_decisions, course_id):
         undo = partial(session.send, DecisionUndo(course_id, row.decision), label=_("Reopen a review"))
         items.append(RemovedItem(_describe(row), row.author_name, row.timestamp, undo))
-    return sorted(items, key=lambda item: item.timestamp, reverse=True)
+    return sorted(items, key=lambda item: item.timestamp)[::-1]
 
 
 async def _load_drafts(session: Session, course_id: int) -> list[RemovedItem]:
@@ -63,12 +75,50 @@ async def _load_drafts(session: Session, course_id: int) -> list[RemovedItem]:
                 RemovedItem(_("A draft that cannot be opened"), row.author_name, row.timestamp, None)
             )
             continue
-        if not draft.is_quiz:
+        if not draft.is_quiz:  # A quiz is restored from its `QuizDraft` record.
             text = _("Draft: “{title}”").format(title=draft.content.title)
-            restore = partial(
-                drafts.copy_as_draft, session, course=course_id, content=draft.content, source=draft
-            )
+            restore = partial(_restore_draft, session, draft)
             items.append(RemovedItem(text, row.author_name, row.timestamp, restore))
+    return items
+
+
+async def _restore_draft(session: Session, draft: drafts.Draft[drafts.Content]) -> WriteResult:
+    """Save a draft as a new one, with its latest rubric and tests."""
+    course_id = draft.row.course
+    sent = await drafts.copy_as_draft(session, course=course_id, content=draft.content, source=draft)
+    new_ids = {draft.row.stable_id: await commit(session, sent)}
+    for record in await load_copyable_records(session, course=course_id, assignment=draft.row.stable_id):
+        await Copier(session, course_id).add_record(record, new_ids)
+    return sent
+
+
+async def _load_records(session: Session, course_id: int) -> list[RemovedItem]:
+    history = RecordHistory(session, course_id)
+    items = []
+    for version in await history.load():
+        title = version.title
+        if version.type in (QuizDraft.TYPE, ManualColumn.TYPE):
+            with suppress(CannotDecryptError):  # Restoring it reports the error.
+                _address, content = await history.read(version)
+                assert isinstance(content, QuizDraft | ManualColumn)
+                title = content.title
+        text = " · ".join(filter(None, (record_label(version.type), title, version.student_name)))
+        items.append(
+            RemovedItem(text, version.author_name, version.timestamp, partial(history.restore, version))
+        )
+    return items
+
+
+async def _load_cards(session: Session, course_id: int) -> list[RemovedItem]:
+    items = []
+    for seal in await session.query(list_seals, course_id):
+        if seal.withdrawal:
+            (student,) = await session.query(get_person_keys, seal.student)
+            text = " · ".join((_("Report card"), student.name, str(seal.code)))
+            reinstate = partial(
+                session.send, CardWithdraw(course_id, seal.code, None), label=_("Report card")
+            )
+            items.append(RemovedItem(text, seal.author_name, seal.signed, reinstate))
     return items
 
 

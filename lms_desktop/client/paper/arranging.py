@@ -169,9 +169,9 @@ async def restore_pages(session: Session, pile: Pile, pages: Collection[int]) ->
 
 
 async def delete_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
-    """Permanently delete pages of `Pile.discarded`. Importing their files again adds them as new pages.
+    """Delete pages of `Pile.discarded`. Importing their files again adds them as new pages.
 
-    Every computer erases them, usually within seconds. A released script that still has one is withdrawn.
+    Every computer erases them after a waiting period. A released script that still has one is withdrawn.
     """
     await require_online(session)
     for start in range(0, len(pages), MAX_EDITS_PER_COMMAND):

@@ -179,6 +179,7 @@ def draft_reference(draft: int, payload: DraftContent) -> DraftReference:
 
 
 register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_removed_drafts (draft INTEGER PRIMARY KEY, stable_id INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS school_drafts (
     draft INTEGER PRIMARY KEY,
     course INTEGER NOT NULL,
@@ -347,6 +348,10 @@ def find_assignment(db: Database, assignment: int) -> tuple[int, int] | None:
 
 
 def _delete_draft(db: Database, draft: int) -> None:
+    db.execute(
+        "INSERT INTO school_removed_drafts SELECT draft, stable_id FROM school_drafts WHERE draft = ?",
+        (draft,),
+    )
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
     remove_item(db, draft)
     clear_plan_record(db, draft)
@@ -515,9 +520,10 @@ def list_drafts(db: Database, course: int) -> list[DraftRow]:
 def list_removed_drafts(db: Database, course: int) -> list[DraftRow]:
     """Return a course's replaced and deleted drafts, except erased ones, oldest first."""
     sql = f"""
-        SELECT d.*, {ITEM_COLUMNS}, d.item AS draft, d.item AS stable_id, p.name AS author_name,
+        SELECT d.*, {ITEM_COLUMNS}, x.draft, x.stable_id, p.name AS author_name,
             0 AS conflicting, NULL AS scheduled_at
         FROM school_items d JOIN school_people p ON p.person = d.author {join_item("d.item")}
+        CROSS JOIN school_removed_drafts x ON x.draft = d.item
         WHERE d.student = 0 AND d.course = ? AND d.type = ? AND d.state = ? ORDER BY d.position"""
     cursor = db.execute(sql, (course, DraftContent.TYPE, ContentState.REMOVED))
     return fetch_rows(DraftRow, cursor, lambda _row: {"wrapped_keys": ()})

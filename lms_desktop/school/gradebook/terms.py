@@ -11,10 +11,9 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.report_cards.closed_terms import is_term_closed
 from lms_desktop.school.rules import CommandContext, Effects, RuleResult, register_tables, require, rule
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range, single_line
-from lms_desktop.school.years import SchoolYear, list_years
+from lms_desktop.school.years import SchoolYear, is_term_closed, list_years
 
 MAX_TERMS: Final = 500
 """The maximum number of terms in all school years together, including deleted terms."""

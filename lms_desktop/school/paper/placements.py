@@ -17,7 +17,7 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import AssignmentInfo, require_assignment_staff
-from lms_desktop.school.courses.courses import require_ever_enrolled
+from lms_desktop.school.courses.courses import is_staff, require_ever_enrolled
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -26,6 +26,7 @@ from lms_desktop.school.records import (
     delete_versions_with_part,
     find_released_version,
     remove_version,
+    with_removed_sql,
     withdraw_released_with_grade,
 )
 from lms_desktop.school.rules import (
@@ -38,6 +39,7 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
+from lms_desktop.school.waits import WaitKind, WaitRow, register_wait_kind, start_wait
 from lms_desktop.wire import Count, Record, encode
 
 MAX_PILE_PAGES: Final = 5_000
@@ -123,7 +125,7 @@ class PileEdit(Command):
 
 
 class PileDelete(Command):
-    """Delete pages that are not in use, and schedule the erasure of their scans (instructors)."""
+    """Delete pages that are not in use, and erase their scans after a waiting period (instructors)."""
 
     TRAITS = Trait.RESTORABLE
 
@@ -146,6 +148,13 @@ CREATE TABLE IF NOT EXISTS school_page_placements (
     PRIMARY KEY (assignment, page)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_page_placements_student ON school_page_placements (student);
+CREATE TABLE IF NOT EXISTS school_deleted_scans (
+    wait INTEGER NOT NULL,
+    item INTEGER NOT NULL,
+    student INTEGER NOT NULL, -- whose page it was, so that their erasure finds it
+    PRIMARY KEY (wait, item)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_deleted_scans_student ON school_deleted_scans (student);
 CREATE TABLE IF NOT EXISTS school_script_withdrawals (
     assignment INTEGER NOT NULL,
     student INTEGER NOT NULL,
@@ -162,11 +171,14 @@ SCANS_OF_PLACEMENT_SQL: Final = f"""
     d.course = p.course AND d.type = '{SCANNED_PAGE}' AND d.student = 0 AND d.slot = p.page
     AND d.assignment = (SELECT stable_id FROM school_assignments a WHERE a.assignment = p.assignment)"""
 """The condition that the ``school_records`` row ``d`` is a scan of the placement ``p``."""
-STUDENT_SCANS_SQL: Final = f"""
+_PLACED_SCANS: Final = f"""
     SELECT i.position, i.command, i.size FROM school_page_placements p
     CROSS JOIN school_records d ON {SCANS_OF_PLACEMENT_SQL}
     CROSS JOIN school_items i ON i.item = d.item WHERE p.student = :person"""
-"""Selects the log index, command kind and size of the scans that are placed with ``:person``."""
+STUDENT_SCANS_SQL: Final = f"""{with_removed_sql(_PLACED_SCANS)}
+    UNION SELECT i.position, i.command, i.size FROM school_deleted_scans x
+    CROSS JOIN school_items i ON i.item = x.item WHERE x.student = :person"""
+"""Selects the log index, command kind and size of the scans of ``:person``, even deleted ones."""
 _EXISTS: Final = f"state <> {PageState.DELETED:d}"
 _UPDATE: Final = """
     UPDATE school_page_placements SET student = coalesce(:student, student), stack = coalesce(:stack, stack),
@@ -222,7 +234,7 @@ def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> Ru
     PileDelete,
     641,
     N_("{who} tried to delete scanned pages."),
-    N_("{who} permanently deleted scanned pages of “{subject}” in “{course}”."),
+    N_("{who} deleted scanned pages of “{subject}” in “{course}”."),
 )
 def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -> RuleResult:
     """Delete scanned pages, skipping those that are unknown or already deleted.
@@ -235,25 +247,50 @@ def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -
         WHERE assignment = ? AND page IN {id_list_sql(command.pages)} AND state = {PageState.IN_USE:d}"""
     require_no_row(db, Outcome.PAGE_IN_USE, sql, (assignment.number,))
     sql = f"""
-        SELECT d.item, d.position FROM school_page_placements p
+        SELECT d.item FROM school_page_placements p
         CROSS JOIN school_records d ON {SCANS_OF_PLACEMENT_SQL}
-        WHERE p.assignment = ? AND p.page = ? ORDER BY d.position"""
+        WHERE p.assignment = :assignment AND p.page = :page"""
+    scans: list[tuple[int, int]] = []
     deleted: list[int] = []
     for page, owner in _find_owners(db, assignment.number, command.pages).items():
         deleted += _withdraw_page(db, assignment, owner, page, ctx.index)
-        for item, position in db.execute(sql, (assignment.number, page)).fetchall():
+        versions = db.execute(with_removed_sql(sql), {"assignment": assignment.number, "page": page})
+        for (item,) in sorted(versions):
             remove_version(db, item)
-            schedule_erasure(db, position)
+            scans.append((item, owner))
             deleted.append(item)
         _reset_placement(db, assignment, page, PageState.DELETED)
+    if scans:
+        wait_id = start_wait(db, WaitKind.PILE, ctx.index, ctx)
+        db.executemany(
+            "INSERT INTO school_deleted_scans VALUES (?, ?, ?)", [(wait_id, *scan) for scan in scans]
+        )
     return RuleResult(
         tuple(deleted),
-        Changes.PAPER | Changes.GRADES,
+        Changes.PAPER | Changes.GRADES | Changes.SCHOOL,
         course=assignment.course,
         subject=assignment.title,
         subject_index=assignment.position,
         assignment=assignment.number,
     )
+
+
+_SCANS_OF_WAIT: Final = "school_deleted_scans x CROSS JOIN school_items i ON i.item = x.item WHERE x.wait = ?"
+
+
+def _erase_deleted_scans(db: Database, wait: WaitRow, _ctx: CommandContext) -> None:
+    sql = (
+        f"SELECT i.position FROM {_SCANS_OF_WAIT} AND i.position NOT IN (SELECT position FROM school_erased)"
+    )
+    for (position,) in db.execute(sql, (wait.wait,)).fetchall():
+        schedule_erasure(db, position)
+
+
+def _may_keep_scans(db: Database, wait: WaitRow, person: int) -> bool:
+    return is_staff(db, select_int(db, f"SELECT i.course FROM {_SCANS_OF_WAIT}", (wait.wait,)), person)
+
+
+register_wait_kind(WaitKind.PILE, on_end=_erase_deleted_scans, may_cancel=_may_keep_scans)
 
 
 def require_undeleted(db: Database, assignment: int, pages: Sequence[int]) -> None:
@@ -283,7 +320,21 @@ def _withdraw_page(
         db.execute(sql, (assignment.number, student, index))
     if visible in deleted:
         withdraw_released_with_grade(db, script, keep=SCRIPT)
+    _unlink_removed_scripts(db, script, page)
     return deleted
+
+
+def _unlink_removed_scripts(db: Database, script: RecordAddress, page: int) -> None:
+    """Leave it to the scans to keep the images of a script's removed versions that contain `page`.
+
+    Otherwise a page would outlast its erasure in the script of a student to whom it was once assigned.
+    """
+    sql = f"""
+        DELETE FROM school_linked_blobs WHERE position IN (
+            SELECT d.position FROM school_removed_records d
+            CROSS JOIN school_record_parts k ON k.item = d.item AND k.part = ?
+            WHERE d.type = '{SCRIPT}' AND (d.course, d.assignment, d.student, d.slot) = (?, ?, ?, ?))"""
+    db.execute(sql, (page, *script))
 
 
 def _reset_placement(db: Database, assignment: AssignmentInfo, page: int, state: PageState) -> None:

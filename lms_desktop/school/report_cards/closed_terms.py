@@ -13,12 +13,17 @@ from lms_desktop.school.rules import (
     RuleResult,
     register_tables,
     require,
-    require_no_row,
     require_row,
     rule,
 )
 from lms_desktop.school.schema import ERASED_TEXT, Command, Database, Number, Numbers, Trait, length_range
-from lms_desktop.school.years import course_in_year_sql, is_year_finished, utc_day, year_of_term
+from lms_desktop.school.years import (
+    course_in_year_sql,
+    is_term_closed,
+    is_year_finished,
+    utc_day,
+    year_of_term,
+)
 
 MAX_TERMS_PER_CLOSING: Final = 500
 
@@ -113,17 +118,6 @@ def reopen_with_year(db: Database, year_name: str) -> None:
         WHERE year = ? AND reopens_with_year"""
     for (term_id,) in db.execute(sql, (year_name,)).fetchall():
         _reopen(db, term_id)
-
-
-def is_term_closed(db: Database, term_id: int) -> bool:
-    """Return whether an administrator has closed a term. Its dates alone never close it."""
-    return db.execute("SELECT 1 FROM school_closed_terms WHERE term = ?", (term_id,)).fetchone() is not None
-
-
-def require_not_final(db: Database, term_id: int, position: int) -> None:
-    """Reject taking back the log entry at `position` if its term has been closed since."""
-    sql = "SELECT 1 FROM school_closed_terms WHERE term = ? AND position > ?"
-    require_no_row(db, Outcome.TERM_CLOSED, sql, (term_id, position))
 
 
 def was_enrolled_at_closing(db: Database, term_id: int, course_id: int, student: int) -> bool:

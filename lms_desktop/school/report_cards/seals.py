@@ -27,7 +27,6 @@ from lms_desktop.school.records import (
     remove_version,
     with_removed_sql,
 )
-from lms_desktop.school.report_cards.closed_terms import require_not_final
 from lms_desktop.school.report_cards.term_reports import REPORT_TYPES_SQL, is_current_report_sql
 from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
 from lms_desktop.school.rules import (
@@ -43,6 +42,7 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import ERASED_HASH, Command, ContentHash, Database, Number, Timestamp, Trait
+from lms_desktop.school.years import require_not_final
 from lms_desktop.wire import Record
 
 REPORT_CARD: Final = "report-card"

@@ -23,11 +23,11 @@ from lms_desktop.school.records import (
     RecordSave,
 )
 from lms_desktop.school.remote import Remote, Scope
-from lms_desktop.school.report_cards.closed_terms import is_term_closed, was_enrolled_at_closing
+from lms_desktop.school.report_cards.closed_terms import was_enrolled_at_closing
 from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_within, tutor_group_of
 from lms_desktop.school.rules import CommandContext, require, require_no_row
 from lms_desktop.school.schema import Database, Number, Numbers, multiline, single_line
-from lms_desktop.school.years import course_in_year_sql, year_of_term
+from lms_desktop.school.years import course_in_year_sql, is_term_closed, year_of_term
 from lms_desktop.wire import Count, Record
 
 MAX_COMMENT_LENGTH: Final = 1_500

@@ -15,10 +15,15 @@ from lms_desktop.school.deadlines import DAY, HOUR
 from lms_desktop.school.people.erasures import is_erased_leaver
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.report_cards.closed_terms import is_term_closed
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database
-from lms_desktop.school.years import UNIX_EPOCH_ORDINAL, course_in_year_sql, year_of_cohort, year_of_term
+from lms_desktop.school.years import (
+    UNIX_EPOCH_ORDINAL,
+    course_in_year_sql,
+    is_term_closed,
+    year_of_cohort,
+    year_of_term,
+)
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_tutor_groups (

@@ -98,7 +98,7 @@ class PileEditor(QObject):
                 self.changed.emit()
 
     async def delete(self, pages: Sequence[int]) -> None:
-        """Permanently delete discarded pages, after the queued changes. It cannot be undone."""
+        """Delete discarded pages, after the queued changes. Only Removed items brings them back."""
         text = ngettext("{n} page deleted", "{n} pages deleted", len(pages)).format(n=len(pages))
         async with self._lock:
             await self._apply(partial(arranging.delete_pages, pages=pages), text)

@@ -357,7 +357,10 @@ class PagesTab(QWidget):
         pages = self._selected
         count = len(pages)
         title = ngettext("Delete {n} page permanently?", "Delete {n} pages permanently?", count)
-        text = _("The scans are erased from every computer, but not from backups. You can import them again.")
+        text = _(
+            "The scans stay in Removed items for at least 30 days. Then they are erased from every "
+            "computer, but not from backups."
+        )
         review = self._editor.review
         placements = [page.placement for page in self._pile_pages(pages)]
         if any(each.state is PageState.REPLACED and each.student in review.released for each in placements):

@@ -31,6 +31,7 @@ from lms_desktop.client.report_cards.wording import (
 from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
+from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.report_cards.card_view import CheckCardDialog, subject_card
 from lms_desktop.views.report_cards.dialogs import ClassSubjectsDialog, SignCardsDialog, WithdrawCardsDialog
 from lms_desktop.views.report_cards.editing import (
@@ -134,6 +135,7 @@ class ReportCardsPage(Page):
                 ("save", "download", _("&Save as PDF ..."), lambda: self._choose_folder(selected())),
                 ("release", "send", _("&Release ..."), lambda: self._release(selected())),
                 ("withdraw", "close", _("&Withdraw card ..."), self._withdraw),
+                ("removed", "undo", _("Re&moved items ..."), self._show_removed),
             ],
         )
         output = menu_button(
@@ -418,6 +420,9 @@ class ReportCardsPage(Page):
             _("&Sign and release"),
         )
         self._sign(lines, prompt, finish)
+
+    def _show_removed(self) -> None:
+        RemovedItemsDialog(self, self.context, self.sheet.course.course).open()
 
     def _withdraw(self) -> None:
         course_id = self.sheet.course.course

@@ -8,10 +8,11 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.client.audit.erasure import erase, find_personal_content
-from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import archive_course, enrol, get_assignment, unenrol
+from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -50,6 +51,7 @@ from tests.support.polling import eventually
 from tests.support.script_grading import put_on_paper
 from tests.support.scripts import page_jpeg
 from tests.support.staff import add_assistant, save_group
+from tests.support.waits import pass_wait
 
 
 async def erase_person(room: PaperRoom, person: int) -> None:
@@ -118,10 +120,34 @@ async def test_deleted_pages_leave_the_disk_and_can_be_imported_again(room: Pape
     async def blobs_are_gone() -> bool:
         return not any(has_blob(node, blob.manifest) for blob in (scan.blob, scan.thumbnail))
 
+    await pass_wait(teacher)
     await eventually(blobs_are_gone)
     pile, _pages = await room.scan(None, None)
     assert [[page.id for page in stack] for stack in pile.stacks] == [[letter]]
     assert await read_blob(teacher, pile.pages[letter].scan.blob) == page_jpeg(letter)
+
+
+@async_test
+async def test_a_deleted_page_that_is_restored_outlasts_the_waiting_period(room: PaperRoom) -> None:
+    teacher = room.teacher
+    (node,) = room.classroom.school.nodes
+    pile, pages = await room.scan(None, None)
+    scans = {page: pile.pages[page].scan for page in pages}
+    await arranging.delete_pages(teacher, await arranging.discard_pages(teacher, pile, pages), pages)
+    item, _other = await load_removed_items(teacher, room.classroom.course)
+    assert item.restore
+    await commit(teacher, await item.restore())
+    (kept,) = (await room.pile()).pages
+    (erased,) = set(pages) - {kept}
+
+    async def is_erased() -> bool:
+        return not has_blob(node, scans[erased].blob.manifest)
+
+    await pass_wait(teacher)
+    await eventually(is_erased)
+    assert await read_blob(teacher, scans[kept].blob) == page_jpeg(kept)
+    assert has_blob(node, scans[kept].thumbnail.manifest)
+    assert await load_removed_items(teacher, room.classroom.course) == []
 
 
 @async_test
@@ -363,6 +389,7 @@ async def test_a_computer_that_was_off_erases_deleted_pages(lab: Classroom) -> N
     pile, missed = await add_scans(lab.instructor, readings=[None], file="missed.pdf", **where)
     pile = await arranging.discard_pages(lab.instructor, pile, seen + missed)
     await arranging.delete_pages(lab.instructor, pile, seen + missed)
+    await pass_wait(lab.instructor)
     await eventually(lambda: has_copies(1))
     await third.restart()
     await eventually(lambda: has_copies(0))

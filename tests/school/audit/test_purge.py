@@ -62,6 +62,8 @@ STRUCTURAL_FIELDS = {
     ("Override", "permit"),
     ("RecordSave", "type"),
     ("RecordSave", "parts"),
+    ("CardIssue", "type"),
+    ("CardIssue", "parts"),
     ("OwnRecordSave", "type"),
     ("OwnRecordSave", "parts"),
     ("Submission", "permit"),

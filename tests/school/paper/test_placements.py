@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentEdit, AssignmentPublish
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.grading.offline import grading_file_sizes
@@ -20,8 +21,10 @@ from lms_desktop.school.paper.placements import (
 )
 from lms_desktop.school.paper.scans import LostPage
 from lms_desktop.school.people.erasures import scheduled_erasures
-from lms_desktop.school.records import RecordSave, list_records
+from lms_desktop.school.records import RecordDelete, RecordSave, linked_blob_manifests, list_records
 from lms_desktop.school.schema import AttachedBlob
+from lms_desktop.school.waits import WaitCancel, list_waits
+from lms_desktop.school.year_files import list_file_uses
 from tests.school.sample_assignments import ESSAY, PAPER
 from tests.school.world import Classroom, fake_encrypted_item, seed
 
@@ -130,6 +133,8 @@ def test_only_pages_out_of_use_are_deleted_and_only_an_import_brings_them_back(c
 
     place(classroom, PageEdit(1, state=PageState.REPLACED))
     world.accept(teacher, delete)
+    assert scheduled_erasures(world.db) == []
+    world.pass_wait()
     assert (versions(classroom), scheduled_erasures(world.db)) == ([], [stored_at])
     assert list_placements(world.db, classroom.assignment) == []
     restore = PileEdit(classroom.assignment, (PageEdit(1, state=PageState.IN_USE),))
@@ -168,3 +173,38 @@ def test_an_absence_that_waited_offline_does_not_replace_a_script(classroom: Cla
     classroom.world.accept(classroom.instructor, absence)
     classroom.world.accept(classroom.instructor, script(classroom, classroom.ann, 1))
     assert classroom.world.reject(classroom.instructor, absence) is Outcome.SCRIPT_CONFIRMED
+
+
+def test_the_courses_instructors_can_stop_the_erasure_of_deleted_scans(classroom: Classroom) -> None:
+    world = classroom.world
+    place(classroom, PageEdit(1, state=PageState.DISCARDED))
+    world.accept(classroom.instructor, scan(classroom, 1))
+    world.accept(classroom.instructor, PileDelete(classroom.assignment, (1,)))
+    (wait,) = list_waits(world.db)
+    world.reject(classroom.other_instructor, WaitCancel(wait.wait))
+    world.accept(classroom.instructor, WaitCancel(wait.wait))
+    assert "erasure of deleted scans" in world.audit(1)[0].message
+    world.pass_wait()
+    assert scheduled_erasures(world.db) == []
+
+
+def test_a_students_erasure_finds_her_removed_and_deleted_scans(classroom: Classroom) -> None:
+    world = classroom.world
+    place(classroom, PageEdit(1, classroom.ann, state=PageState.DISCARDED))
+    item = world.accept(classroom.instructor, scan(classroom, 1))
+    stored_at = world.index
+    for command in (RecordDelete(classroom.course, (item,)), PileDelete(classroom.assignment, (1,))):
+        world.accept(classroom.instructor, command)
+        assert stored_at in [row.position for row in list_erasable_entries(world.db, classroom.ann)]
+
+
+def test_a_removed_script_keeps_its_images_until_one_of_its_pages_is_moved(classroom: Classroom) -> None:
+    world = classroom.world
+    place(classroom, PageEdit(1, classroom.ann))
+    save = replace(script(classroom, classroom.ann, 1), linked_blobs=(seed("page 1"),))
+    world.accept(
+        classroom.instructor, RecordDelete(classroom.course, (world.accept(classroom.instructor, save),))
+    )
+    assert [use.manifest for use in list_file_uses(world.db, classroom.course)] == [seed("page 1")]
+    place(classroom, PageEdit(1, classroom.bo))
+    assert linked_blob_manifests(world.db) == []

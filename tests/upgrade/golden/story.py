@@ -589,6 +589,7 @@ class Story:
         )
         pile = await arranging.discard_pages(staff, pile, [stray])
         pile = await arranging.delete_pages(staff, pile, [stray])
+        await pass_wait(staff)
         pile = await arranging.accept_missing(staff, pile, {student: PageCode(RUN, 1, 2)})
         await arranging.confirm_scripts(staff, pile)
 

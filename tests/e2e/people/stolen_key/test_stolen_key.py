@@ -22,6 +22,7 @@ from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, is_live_sql, join_item
 from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.erasures import scheduled_erasures
 from lms_desktop.school.people.people import PersonSetActive, get_person_keys
 from lms_desktop.school.queries import fetch_rows
 from lms_desktop.school.records import RECORD_TYPES, Writers, linked_blob_sizes
@@ -52,8 +53,9 @@ def list_valuables(db: sqlite3.Connection) -> set[tuple[Any, ...]]:
     """Return (kind, log index, details...) of the rows and files that must outlast any theft."""
     valuables = {(kind, *row) for kind, sql in PERMANENT_ROWS.items() for row in db.execute(sql)}
     valuables |= {("file", position, manifest) for manifest, position, _size in encrypted_blob_sizes(db, 0)}
+    attached = {manifest for manifest, _position, _size in encrypted_blob_sizes(db, 0)}
     for manifests, position, _size in linked_blob_sizes(db, 0):
-        valuables |= {("linked file", position, manifest) for manifest in manifests}
+        valuables |= {("linked file", position, manifest) for manifest in set(manifests) - attached}
     return valuables | {("course file", 0, manifest) for manifest in material_manifests(db)}
 
 
@@ -158,6 +160,8 @@ async def test_earlier_work_opens_after_a_reset_and_a_hand_over(
         thief.attack()
     print("Accepted:", *dict.fromkeys(thief.accepted))
     assert thief.accepted
+    if {"TermReopen", "YearFinish"} & set(thief.accepted):  # The story's closed term is still running.
+        valuables = {each for each in valuables if each[0] != "closed card"}
     for student, positions in zip(students, released, strict=True):
         assert not positions & (await find_unreadable(school, student)).keys(), "a bad key hid a good one"
 
@@ -172,6 +176,7 @@ async def test_earlier_work_opens_after_a_reset_and_a_hand_over(
     await rewrapper.run()
     school.world.pass_wait()
 
+    assert not {each[1] for each in valuables} & set(scheduled_erasures(school.db))
     assert await find_unreadable(school, successor, as_staff=True) == {}
     for student in students:
         assert await find_unreadable(school, student) == {}
