@@ -91,6 +91,7 @@ async def save_record(  # noqa: PLR0913
     linked_blobs: Mapping[bytes, int] | None = None,
     parts: tuple[int, ...] = (),
     seal: Seal | None = None,
+    replaces_damaged: bool = False,
     wait_s: float | None = None,
     command_id: CommandRef | None = None,
 ) -> WriteResult:
@@ -104,6 +105,7 @@ async def save_record(  # noqa: PLR0913
         release: Let `student` read it at once.
         linked_blobs: Sizes in bytes by manifest. See `RecordSave`, as for `parts`.
         seal: Required for a report card, and only for one.
+        replaces_damaged: Save even if the current version is malformed, provided that this app is up to date.
         wait_s: See `Session.send`.
         command_id: See `Session.send`.
 
@@ -119,7 +121,10 @@ async def save_record(  # noqa: PLR0913
         assignment = rows[0].stable_id if rows else assignment
     address = RecordAddress(course, assignment, student, slot)
     label = record_label(content.TYPE)
-    await _require_known_format(session, type(content), address, [student])
+    if replaces_damaged:
+        await session.decryptor.require_current_app()
+    else:
+        await _require_known_format(session, type(content), address, [student])
     links = linked_blobs or {}
     is_timed = session.person.role is not Role.STUDENT and not content.MERGED
     edited_at = await session.edit_time() if is_timed else None

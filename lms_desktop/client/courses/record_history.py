@@ -79,6 +79,7 @@ class RecordHistory:
             student=address.student,
             slot=address.slot,
             replaces=current[0].item if current else None,
+            replaces_damaged=True,
             linked_blobs={blob.manifest: encrypted_size(blob.size) for blob in _linked_blobs(content)},
             parts=tuple(row.part for row in await session.query(list_version_parts, version.item)),
         )

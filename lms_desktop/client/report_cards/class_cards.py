@@ -14,7 +14,7 @@ from lms_desktop.client.errors import InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.link import reads_committed
-from lms_desktop.client.records import LoadedRecord, delete_records, load_records, save_record
+from lms_desktop.client.records import LoadedRecord, decrypt_records, delete_records, save_record
 from lms_desktop.client.report_cards import card_table
 from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, too_long_error
@@ -458,10 +458,7 @@ async def load_card_sheet(
     skipped = {
         record.slot for record in await session.query(list_records, SubjectWithoutReports.TYPE, 0, course)
     }
-    cards = {
-        record.row.student: record
-        for record in await load_records(session, ReportCard, course=course, slot=term.id, skip_locked=True)
-    }
+    cards = await _load_readable_cards(session, course, term)
     versions = await session.query(list_records, ReportCard.TYPE, 0, course, slot=term.id, history=True)
     visible = {version.student for version in versions if version.is_released}
     attendance, disputes = await _load_class_attendance(session, course, term)
@@ -502,6 +499,20 @@ async def load_card_sheet(
     return CardSheet(
         session.school, row, term, subjects, tuple(lines), comments, warning, layout, is_closed, changes
     )
+
+
+async def _load_readable_cards(
+    session: Session, course_id: int, term: SchoolTerm
+) -> dict[int, LoadedRecord[ReportCard]]:
+    """Return the newest cards by student. A damaged one must not lock the page on which it is withdrawn."""
+    rows = await session.query(list_records, ReportCard.TYPE, session.person.number, course_id, slot=term.id)
+    cards = {}
+    for row, card in zip(rows, await decrypt_records(session, rows, ReportCard), strict=True):
+        if isinstance(card, ReportCard):
+            cards[row.student] = LoadedRecord(row, card)
+        elif isinstance(card, UpdateRequiredError):
+            await session.decryptor.require_current_app()
+    return cards
 
 
 async def _load_class_attendance(

@@ -144,6 +144,7 @@ async def _store_card(
         student=line.student,
         slot=sheet.term.id,
         replaces=line.seal.item if line.seal else None,
+        replaces_damaged=True,
         parts=line.report_ids,
         seal=Seal(card.code, hashlib.sha256(file).digest(), card.signed),
     )

@@ -42,6 +42,9 @@ async def test_overwritten_and_deleted_records_are_restored(classroom: Classroom
     await restore_oldest(classroom, "Tides")
     assert [each.content.title for each in await load_records(omar, QuizDraft, course=course_id)] == ["Tides"]
     assert 78 in [entry.plan_id for entry in await omar.query(list_plan_entries, course_id)]
+    await save_record(omar, QuizDraft("Malformed\0"), course=course_id, slot=78)
+    await restore_oldest(classroom, "Tides")
+    assert len(await load_records(omar, QuizDraft, course=course_id)) == 1
 
 
 @async_test

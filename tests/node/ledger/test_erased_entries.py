@@ -19,6 +19,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import SCANNED_PAGE, PageEdit, PageState, PileDelete, PileEdit
 from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.records import RecordSave
+from lms_desktop.school.waits import WAIT_MS, WaitWitness, awaited_witnesses, list_waits
 from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload, erase_payload
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
@@ -97,6 +98,10 @@ def test_deleted_scan_is_replayed_after_a_machine_purged_it(scenario: Scenario) 
     builder.submit(room.instructor, scan)
     index = builder.replica.ledger.applied
     builder.submit(room.instructor, PileDelete(assignment, (1,)))
+    wait = list_waits(builder.replica.db)[-1]
+    builder.timestamp += WAIT_MS
+    for machine in awaited_witnesses(builder.replica.db, wait.wait):
+        builder.submit(machine, WaitWitness(wait.wait, wait.start_id))
     assert builder.submit(MACHINE_A, Purge((index,), "Deleted"))[1] == Outcome.ACCEPTED
     assert builder.replay().ledger.applied == builder.replica.ledger.applied
 
