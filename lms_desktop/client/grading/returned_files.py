@@ -44,13 +44,9 @@ from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import GetEnvelope
-from lms_desktop.school.grading.grades import GradeFile, GradeFileRow, get_grade_file
-from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.grading.grades import GradeFile, get_grade_file
 from lms_desktop.system.filesystem import remove, remove_folder
-from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey, generate_item_key
-from lms_desktop.wire import decode
 
 _USERNAME = re.compile(r"\(([a-z0-9][a-z0-9._@+-]*)\)", re.IGNORECASE | re.ASCII)
 _VERSION = re.compile(r"\) - v(\d{1,6})(?!\d)(?: - [^-]+ - (?P<file>.+))?", re.ASCII | re.DOTALL)
@@ -350,7 +346,7 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
     Raises:
         CannotDecryptError: Their record has not replicated to this machine yet.
     """
-    rows = await session.query(get_grade_file, returned.file) or await _queued_files(session, returned.file)
+    rows = await session.query(get_grade_file, returned.file)
     if not rows:
         raise CannotDecryptError(
             _("The returned file is not on this computer yet."),
@@ -362,17 +358,6 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
         EncryptionContext(GRADE_FILE, row.course, row.assignment, row.author, row.client_session, row.seq),
     )
     return StoredFiles(session.link, row.manifest, key, returned.files)
-
-
-async def _queued_files(session: Session, file: int) -> list[GradeFileRow]:
-    """Return the row of returned files whose command is still in the outbox, or an empty list."""
-    for item in await session.outbox():
-        is_match = item.kind == GradeFile.KIND and derive_record_id(*item.key) == file
-        if is_match and (envelope := await session.link.call(GetEnvelope(*item.key))):
-            sent = decode(GradeFile, Envelope.parse(envelope).body)
-            course = (await get_assignment(session, sent.assignment)).course
-            return [GradeFileRow(course, sent.assignment, sent.student, sent.manifest, sent.size, *item.key)]
-    return []
 
 
 async def _submitted_names_and_hashes(

@@ -172,6 +172,7 @@ class Rewrapper:
             await self._session.send(confirmation, label=label)
         await self.run()
 
+    @reads_committed
     async def run(self) -> None:
         """Rewrap all stale keys. Failures are retried on the next call, or by a colleague's app.
 
@@ -198,6 +199,7 @@ class Rewrapper:
         finally:
             self._running = False
 
+    @reads_committed
     async def run_for_student(self, student_id: int, key: int) -> None:
         """Rewrap one student's work for generation `key` of their keys, without the other duties of `run`.
 
@@ -268,7 +270,6 @@ class Rewrapper:
                 return True
         return bool(await self._session.query(list_stale_items, course, student))
 
-    @reads_committed
     async def _purge_overrides(self) -> None:
         """Purge the overrides of people whose content has been erased, also in past courses.
 
