@@ -20,6 +20,7 @@ from lms_desktop.client.courses.overrides import Overrides, load_overrides
 from lms_desktop.client.discussions.keys import TopicKey, TopicKeyring
 from lms_desktop.client.encryption import Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import group_recipients
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
@@ -99,6 +100,7 @@ async def _load_readers(session: Session, course: int) -> _CourseReaders:
     )
 
 
+@reads_committed
 async def share_course_topics(session: Session, course: int) -> None:
     """Bring the keys and shared posts of an active course's topics up to date, as one of its instructors.
 
