@@ -33,6 +33,7 @@ nav:
       - guides/next-year.md
       - guides/data-protection.md
       - guides/scripting.md
+      - guides/repair.md
       - guides/home-access.md
       - guides/from-source.md
       - guides/usb-stick.md

@@ -11,6 +11,7 @@ index to lose, and a damaged part affects only its own files. Nothing is ever re
 All functions block on the disk, and raise `OSError` if the drive is full, read-only or unplugged.
 """
 
+import re
 import tempfile
 from collections.abc import Sequence
 from itertools import islice
@@ -142,6 +143,14 @@ class ArchiveCopy:
 
     def _affects_whole_copy(self, error: OSError) -> bool:
         return isinstance(error, PermissionError) or not self.path.is_dir()
+
+
+def find_archive_copies(folder: Path, cluster_id: bytes) -> list[ArchiveCopy]:
+    """Return a school's archives of all years in `folder`."""
+    years = (path.name.rpartition("-")[2] for path in folder.glob(f"{_PREFIX}{cluster_id.hex()[:16]}-*"))
+    return [
+        ArchiveCopy(folder, cluster_id, int(year, 16)) for year in years if re.fullmatch("[0-9a-f]+", year)
+    ]
 
 
 class ArchiveInventory:

@@ -3,11 +3,9 @@
     lms-desktop admin backup FOLDER [--keep N] [--data DIR]     back up the school
     lms-desktop admin list FOLDER                               list backups
     lms-desktop admin check FOLDER [--list NAME] [--open]       verify a backup
-    lms-desktop admin restore FOLDER [--list NAME] [--data DIR] restore the school on this machine
+    lms-desktop admin repair [FOLDER ...] [--data DIR]          repair the school from what is left
     lms-desktop admin appoint [--data DIR]                      appoint an administrator with the recovery kit
     lms-desktop admin join FILE [--data DIR]                    rejoin a restored school
-    lms-desktop admin restart-school [--data DIR]               recover from a permanent loss of quorum
-    lms-desktop admin rebuild [--data DIR]                      download the ledger again from peers
 
 Exits with 0 on success, 1 on failure (the last line gives the reason) and 2 on a usage error. `backup` also
 has the `--json`, `--dry-run` and exit statuses of `reporting.py`. `--lines` switches to the JSON Lines output
@@ -35,6 +33,7 @@ from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
 from lms_desktop.backup.relay import TOKEN_VARIABLE, RelayedDestination
 from lms_desktop.backup.writer import WrittenBackup, write_backup, write_to
+from lms_desktop.cli import repair
 from lms_desktop.cli.reporting import (
     CommandReport,
     ExitError,
@@ -43,22 +42,11 @@ from lms_desktop.cli.reporting import (
     parse_arguments,
     run_and_report,
 )
-from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
-from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
-from lms_desktop.client.machines.restore import (
-    DAMAGED_BACKUPS_WARNING,
-    DAMAGED_STATE_WARNING,
-    MISSING_FILES_WARNING,
-    UNDO_WARNING,
-    RestoreResult,
-    restore_school,
-    summarize_contents,
-)
+from lms_desktop.client.errors import ClientError, NodeUnreachableError
+from lms_desktop.client.machines.backup import summarize_contents
 from lms_desktop.client.machines.setup import SetupStatus, join_school
 from lms_desktop.client.node_client import NodeClient, is_listening
 from lms_desktop.client.people.recovery_kit import prepare_appointment
-from lms_desktop.client.session import Session
-from lms_desktop.client.signin import sign_in
 from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, ngettext, set_language_from_environment
@@ -71,7 +59,7 @@ from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
-from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
+from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system.drives import is_on_own_disk
@@ -166,39 +154,23 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     relay.set_defaults(run=_relay)
     add_subcommand("list", _list, _("List the backups in a folder."))
     check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
-    restore = add_subcommand(
-        "restore", _restore, _("Restore a backup on a computer that has not joined a school.")
-    )
-    for subparser in (check, restore):
-        subparser.add_argument("--list", help=_("backup file name (default: the latest)"))
+    check.add_argument("--list", help=_("backup file name (default: the latest)"))
     check.add_argument(
         "--open", action="store_true", help=_("also decrypt the backup (prompts for the recovery key)")
     )
-    restore.add_argument(
-        "--kit-only",
-        action="store_true",
-        help=_("use the recovery kit without an administrator's passphrase"),
+    repair.add_arguments(
+        add_subcommand(
+            "repair",
+            _repair,
+            _("Repair the school from the computers and backups that are left."),
+            folder=False,
+        )
     )
     add_subcommand("appoint", _appoint, _("Appoint an administrator with the recovery kit."), folder=False)
     join = add_subcommand(
         "join", _join, _("Rejoin a school that was restored on another computer."), folder=False
     )
     join.add_argument("folder", metavar=_("FILE"), type=Path, help=_("provisioning file"))
-    recover = add_subcommand(
-        "restart-school",
-        _recover_school,
-        _("Recover the school from this computer after most storage computers are permanently lost."),
-        folder=False,
-    )
-    recover.add_argument(
-        "--retire", metavar=_("NAME"), nargs="*", default=[], help=_("computers to remove from the school")
-    )
-    add_subcommand(
-        "rebuild",
-        _rebuild,
-        _("Download the school's data again from other computers, keeping a copy of the old data."),
-        folder=False,
-    )
     return parse_arguments(parser, arguments)
 
 
@@ -390,39 +362,11 @@ def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
     return message
 
 
-def _restore(options: argparse.Namespace, progress: ProgressCallback) -> str:
-    path = _select_backup(options)
-    header = folders.read_restorable_index(path).header
-    print(f"{path}\n{header.school}: {describe_contents(header.counts, header.index)}.")
-    if folders.list_backups(path.parent)[0].problem:
-        print(_(DAMAGED_BACKUPS_WARNING))
-    print(_(UNDO_WARNING))
-    recovery_key = getpass.getpass(_("Recovery key: "))
-    username, passphrase = ("", "") if options.kit_only else _prompt_credentials()
-
-    async def run_restore(link: NodeClient) -> RestoreResult:
-        return await restore_school(
-            link,
-            backup=path,
-            recovery_key=recovery_key,
-            username=username,
-            passphrase=passphrase,
-            on_progress=progress,
-        )
-
+def _repair(options: argparse.Namespace, _progress: ProgressCallback) -> str:
+    keys = repair.prompt_keys()
     with _connect_to_node(options.data) as link:
-        restored = asyncio.run(run_restore(link))
-    message = _(
-        "{school} has been restored on this computer (epoch {epoch}). Open LMS Desktop and sign in, then "
-        "create a new provisioning file so that the other computers can rejoin."
-    ).format(school=restored.school, epoch=restored.epoch)
-    print(f"\n{message}")
-    if restored.was_state_damaged:
-        print(_(DAMAGED_STATE_WARNING))
-    if restored.missing_files:
-        print(_(MISSING_FILES_WARNING), *restored.missing_files, sep="\n  ")
-    if not username:
-        print(_("If no administrator can sign in, first run “lms-desktop admin appoint”."))
+        message = asyncio.run(repair.repair_school(link, keys, options))
+    print(message)
     return message
 
 
@@ -442,61 +386,6 @@ def _appoint(options: argparse.Namespace, _progress: ProgressCallback) -> str:
     message = _("Write the passphrase down, close this terminal, and sign in as {username}.").format(
         username=appointed
     )
-    print(message)
-    return message
-
-
-def _recover_school(options: argparse.Namespace, _progress: ProgressCallback) -> str:
-    username, passphrase = _prompt_credentials()
-
-    async def load_preview(link: NodeClient) -> tuple[Session, RecoveryPlan]:
-        session = await sign_in(
-            link, username=username, passphrase=passphrase, user_data=open_user_folder(config.user_data_dir())
-        )
-        return session, await plan_recovery(session)
-
-    async def recover(session: Session, preview: RecoveryPlan, confirmation: str) -> None:
-        machine_ids = {name: number for number, name in preview.machines}
-        unknown = [name for name in options.retire if name not in machine_ids]
-        if unknown:
-            raise InvalidInputError(_("Computer not found in this school."), location=", ".join(unknown))
-        retire = tuple(machine_ids[name] for name in options.retire)
-        await recover_school(session, plan=preview, typed_name=confirmation, retire=retire)
-        async with asyncio.timeout(JOIN_TIMEOUT_S):  # the node restarts in the new epoch
-            while True:
-                if (await session.status()).quorum:
-                    return
-                await asyncio.sleep(POLL_INTERVAL_S)
-
-    with _connect_to_node(options.data) as link:
-        session, preview = asyncio.run(load_preview(link))
-        print("\n".join((preview.warning, *preview.describe_consequences())))
-        school = session.school
-        confirmation = input(
-            _("To confirm recovery from this computer, type the school's name ({school}): ").format(
-                school=school
-            )
-        )
-        asyncio.run(recover(session, preview, confirmation))
-    message = _("{school} has been recovered. Other computers will reconnect automatically.").format(
-        school=school
-    )
-    print(f"\n{message}")
-    return message
-
-
-def _rebuild(options: argparse.Namespace, _progress: ProgressCallback) -> str:
-    username, passphrase = _prompt_credentials()
-
-    async def rebuild(link: NodeClient) -> None:
-        session = await sign_in(
-            link, username=username, passphrase=passphrase, user_data=open_user_folder(config.user_data_dir())
-        )
-        await session.send_admin_request(Rebuild())
-
-    with _connect_to_node(options.data) as link:
-        asyncio.run(rebuild(link))
-    message = _("Downloading the school's data again. A copy of the old data has been kept.")
     print(message)
     return message
 
@@ -578,12 +467,6 @@ def _select_backup(options: argparse.Namespace) -> Path:
         if backup.path.name == options.list:
             return backup.path
     raise BackupError(_("Backup not found in this folder"), location=options.list)
-
-
-def _prompt_credentials() -> tuple[str, str]:
-    """Prompt for an administrator's username and passphrase."""
-    username = input(_("Administrator username: ")).strip()
-    return username, getpass.getpass(_("Passphrase: "))
 
 
 def _prompt_recovery_key() -> RecoveryKey:

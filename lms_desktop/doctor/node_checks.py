@@ -127,7 +127,7 @@ def _check_divergence(snapshot: NodeSnapshot) -> list[Finding]:
             ),
             _(
                 "On that computer, keep the data folder and run “lms-desktop doctor”. Then rebuild it from "
-                "the Computers page or with “lms-desktop admin rebuild”."
+                "the Computers page or with “lms-desktop admin repair”."
             ),
         )
         for peer in snapshot.machines

@@ -19,8 +19,6 @@ from lms_desktop.node.machine.identity import (
     renew_incarnation,
     start_boot,
 )
-from lms_desktop.node.recovery.disaster_recovery import run_pending_recovery
-from lms_desktop.node.recovery.restore import discard_interrupted_restore
 from lms_desktop.node.snapshots.installer import discard_snapshot
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
@@ -52,14 +50,13 @@ class NodeState:
 
 
 def open_node_state(
-    storage: LogStorage, provisioning: Provisioning | None, now_ms: int, stack: AsyncExitStack
+    storage: LogStorage, provisioning: Provisioning | None, stack: AsyncExitStack
 ) -> NodeState:
-    """Open the ledger, record this boot, and finish any interrupted recovery.
+    """Open the ledger and record this boot.
 
     Args:
         storage: The log of a locked data directory.
         provisioning: The provisioning file, if there is one.
-        now_ms: UTC time.
         stack: Closes the storage and ledger on exit.
 
     Raises:
@@ -71,7 +68,6 @@ def open_node_state(
     if storage.quarantined_path is not None:
         _log.error("the ledger database was corrupt and has been quarantined as %s", storage.quarantined_path)
     identity = _boot_identity(folder, storage)
-    discard_interrupted_restore(folder, storage)
     cluster = cluster_file.load_cluster_info(folder)
     configured = cluster or provisioning
     expected_id = configured.cluster_id if configured is not None else None
@@ -91,8 +87,7 @@ def open_node_state(
     cluster, cloned_identity = _resolve_membership(folder, identity, ledger, cluster)
     if cloned_identity is None and storage.incarnation != identity.incarnation:
         identity = _renew(folder, storage, identity)
-    recovered = run_pending_recovery(folder, storage, ledger, identity, now_ms)
-    return NodeState(identity, storage, ledger, recovered or cluster, cloned_identity)
+    return NodeState(identity, storage, ledger, cluster, cloned_identity)
 
 
 def _boot_identity(folder: Path, storage: LogStorage) -> MachineIdentity:

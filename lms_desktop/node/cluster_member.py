@@ -30,11 +30,12 @@ from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.raft.types import RaftRole
 from lms_desktop.node.recovery.boot_monitor import BootMonitor
-from lms_desktop.node.recovery.disaster_recovery import DisasterRecovery
 from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
 from lms_desktop.node.recovery.notices import EpochNotifier, NoticeSender
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
+from lms_desktop.node.recovery.repair import RunningMember
 from lms_desktop.node.recovery.rollback_check import RollbackCheck, load_announcement
+from lms_desktop.node.recovery.sources import FolderSource
 from lms_desktop.node.replication.catch_up import CatchUpTracker, cluster_index
 from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, LocalStatus, PeerObserver
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
@@ -124,11 +125,12 @@ class ClusterMember:
         )
         boot_monitor = BootMonitor(local_machine, host, majority_rollback, restart)
         rollback_check = RollbackCheck(local_machine, host, replication_server, restart)
-        epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle)
-        DisasterRecovery(
-            local_machine, host, gossip, majority_rollback, server, app_service.unsynced_count, restart
+        epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle, majority_rollback)
+        rebuilder = RebuildCoordinator(local_machine, host, gossip)
+        source = FolderSource(local_machine, host, replication_server)
+        self.for_repair = RunningMember(
+            local_machine.cluster, host, gossip, store, source, epoch_notifier, rebuilder
         )
-        rebuilder = RebuildCoordinator(local_machine, host, gossip, server, restart)
 
         self._membership = membership = MembershipManager(local_machine, host, gossip, app_service.proposals)
         removal = RemovalMonitor(local_machine, host, notices, lifecycle)

@@ -41,13 +41,14 @@ from lms_desktop.node.membership.join import (
     parse_provisioning,
 )
 from lms_desktop.node.options import NodeOptions
+from lms_desktop.node.recovery import installation
 from lms_desktop.node.recovery.archive import (
     archive_if_scheduled,
     consume_rejoin_permit,
     restore_archived_outbox,
     schedule_rejoin,
 )
-from lms_desktop.node.recovery.restore import RestoreService
+from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
@@ -61,6 +62,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, StatusChanged
 from lms_desktop.protocol.peers import PeerObservation
+from lms_desktop.protocol.repair import RepairRequest
 from lms_desktop.protocol.startup import clear_startup_status, write_startup_status
 from lms_desktop.school import rules
 from lms_desktop.school.people.people import Role, active_signing_key
@@ -118,7 +120,7 @@ class Node:
             elif self._provisioning is not None and guest.has_joined(self._folder):
                 # The former guest joins as a permanent member, and keeps its outbox.
                 guest.clear_identity(self._folder)
-            state = open_node_state(storage, self._provisioning, self._clock.utc_ms(), stack)
+            state = open_node_state(storage, self._provisioning, stack)
             self.identity = state.identity
             self._storage = state.storage
             self._ledger = state.ledger
@@ -160,6 +162,7 @@ class Node:
             if upgrade.check_versions(self._folder):
                 report(0)
             archive_if_scheduled(self._folder)
+            await installation.install(self._folder, self._clock)
             self._provisioning = self._find_provisioning()
             interval = self._options.timeouts.snapshot_interval_entries
             storage = await upgrade.open_storage(self._folder, interval, report)
@@ -203,16 +206,29 @@ class Node:
         stack.push_async_callback(self._server.close)
         stack.push_async_callback(FloodGuard(self._transport, self._server, self.lifecycle.fail).close)
         self._register_handlers()
-        RestoreService(
-            self._storage,
-            self._ledger,
-            self.identity,
-            self._server,
-            self._clock,
-            self.lifecycle,
-            self._start_member,
-        )
+        repairs = RepairService(self._repair_site, self.lifecycle.restart)
+        stack.push_async_callback(repairs.close)
+        for request_type in RepairRequest.__subclasses__():
+            self._server.register(request_type, repairs.handle)
         stack.push_async_callback(self._stop_member)
+
+    def _repair_site(self, cluster_id: bytes) -> RepairSite:
+        if self._provisioning is not None and self._provisioning.guest:
+            raise NodeError(
+                translatable("The school cannot be recovered from a guest computer"),
+                hint=translatable("Use a computer that keeps its data when it restarts."),
+            )
+        if self.cluster_id not in (None, cluster_id) or self.lifecycle.state is MachineState.REBUILDING:
+            raise InvalidMachineStateError(self.lifecycle.state)
+        return RepairSite(
+            self._folder,
+            self.identity,
+            self._identify(local.GetIdentity()),
+            self._member.for_repair if self._member is not None else None,
+            self._transport.context,
+            self._options.is_discovery_enabled(self._cluster is None or self._cluster.discovery),
+            self._clock,
+        )
 
     def _resume_or_join(self, state: NodeState) -> None:
         """Resume as a member of the stored cluster, or join the one in the provisioning file."""
@@ -277,7 +293,7 @@ class Node:
     @property
     def cluster_id(self) -> bytes | None:
         """The ID of the cluster that this machine belongs to or is joining, if any."""
-        return None if self.lifecycle.state is MachineState.RESTORING else self._ledger.cluster_id
+        return self._ledger.cluster_id
 
     @property
     def machine(self) -> int | None:
@@ -314,7 +330,7 @@ class Node:
                 ),
                 hint=translatable("Update whichever is older."),
             )
-        genesis = None if self.lifecycle.state is MachineState.RESTORING else self._ledger.genesis
+        genesis = self._ledger.genesis
         return local.NodeInfo(
             common,
             __version__,
@@ -413,8 +429,8 @@ class Node:
         provisioning = parse_provisioning(request.file)
         if self._options.image_folder is not None:
             frozen.reject_guest_file(provisioning)
-        is_stranded = any(active.alarm is Alarm.STRANDED for active in self._status().visible_alarms)
-        if (self.lifecycle.state.is_excluded or is_stranded) and provisioning.cluster_id == self.cluster_id:
+        may_rejoin = self.lifecycle.state.is_excluded or self._member is not None
+        if may_rejoin and provisioning.cluster_id == self.cluster_id:
             self._rejoin(request.file)
             return
         self.lifecycle.transition_to(MachineState.JOINING)  # Raises before anything is written.
@@ -424,7 +440,7 @@ class Node:
         self._start_joining(JoinCredentials.from_provisioning(provisioning), guest=provisioning.guest)
 
     def _rejoin(self, provisioning: bytes) -> None:
-        """Archive this excluded machine's data and restart, to join as a new machine."""
+        """Archive this machine's data and restart, to join as a new machine."""
         if not consume_rejoin_permit(self._folder, provisioning):
             raise NodeError(
                 translatable("Rejoining the school requires write access to this computer's data folder"),

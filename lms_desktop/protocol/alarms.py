@@ -21,17 +21,15 @@ class Capability(Flag):
     """Serve log entries to peers. Disabled exactly when the local ledger may be corrupt."""
     REPORT_DIVERGENCE = auto()
     """Report other machines as diverged."""
-    START_EPOCH = auto()
-    """Start a new epoch from this machine's ledger (disaster recovery)."""
 
 
 ALL_CAPABILITIES: Final = ~Capability(0)
 SELF_REPAIR_REMEDY: Final = N_(
     "Leave this computer on while it repairs itself from the others. If this happens again, replace its disk."
 )
-REBUILD_REMEDY: Final = N_(
-    "Keep this computer's data folder as evidence and contact your LMS Desktop administrator. Then "
-    "download its data again with: lms-desktop admin rebuild."
+REPAIR_REMEDY: Final = N_(
+    "Turn on the other computers, and choose Repair the school on this one (lms-desktop admin repair). Its "
+    "current data is kept."
 )
 REJOIN_REMEDY: Final = N_(
     "Add this computer to the school again with a new provisioning file (lms-desktop admin join FILE). Its "
@@ -81,7 +79,7 @@ class Alarm(Enum):
             "This computer's data differs from the storage computers' data at log entry {index}. It "
             "has stopped syncing."
         ),
-        REBUILD_REMEDY,
+        REPAIR_REMEDY,
         ALL_CAPABILITIES,
     )
     VOTERS_SPLIT = _AlarmSpec(
@@ -90,10 +88,7 @@ class Alarm(Enum):
             "Half of the storage computers (computer {machines}) disagree with this one at log entry "
             "{index}. No majority can confirm its data, so it has stopped syncing."
         ),
-        N_(
-            "Compare the logs and evidence files of these computers. On each faulty one, run: lms-desktop "
-            "admin rebuild. If too few remain, run on a healthy one: lms-desktop admin restart-school."
-        ),
+        REPAIR_REMEDY,
         Capability.APPLY | Capability.LEAD | Capability.REPLICATE,
     )
     LOG_DIVERGED = _AlarmSpec(
@@ -102,7 +97,7 @@ class Alarm(Enum):
             "Log entry {index} on this computer differs from another computer's copy. One of the two is "
             "damaged or has been tampered with. See the log file for details."
         ),
-        REBUILD_REMEDY,
+        REPAIR_REMEDY,
         Capability.REPLICATE,
     )
     FORK = _AlarmSpec(
@@ -111,13 +106,13 @@ class Alarm(Enum):
             "A staff member was shown data that does not match the school's (log entry {index}). Find them "
             "in the audit log, ask which computer they used, and keep its data folder."
         ),
-        N_("Run lms-desktop doctor on that computer. If its data differs, run: lms-desktop admin rebuild."),
+        N_("Run lms-desktop doctor on that computer. If its data differs, run: lms-desktop admin repair."),
     )
     HALTED = _AlarmSpec(
         "halted",
         "{reason}",
-        REBUILD_REMEDY,
-        Capability.APPLY | Capability.LEAD | Capability.REPLICATE | Capability.START_EPOCH,
+        REPAIR_REMEDY,
+        Capability.APPLY | Capability.LEAD | Capability.REPLICATE,
     )
     UNAUTHORISED_ERASURE = _AlarmSpec(
         "unauthorised_erasure",
@@ -125,7 +120,7 @@ class Alarm(Enum):
             "Log entry {index} arrived without its content, but no administrator erased it. This computer "
             "has stopped syncing. Check the leader computer."
         ),
-        REBUILD_REMEDY,
+        REPAIR_REMEDY,
         ALL_CAPABILITIES,
     )
     UNVERIFIED_LOG = _AlarmSpec(
@@ -147,13 +142,13 @@ class Alarm(Enum):
             "Back up now, and export recent grades and submissions. Then restore the latest good backup on "
             "another computer. See “If a backup is damaged” in the administrator's guide."
         ),
-        Capability.REPLICATE | Capability.START_EPOCH,
+        Capability.REPLICATE,
     )
     OUTDATED = _AlarmSpec(
         "outdated",
         N_("The school now requires a newer version of LMS Desktop."),
         N_("Install the latest version of LMS Desktop on this computer. Its data is intact."),
-        Capability.APPLY | Capability.LEAD | Capability.START_EPOCH,
+        Capability.APPLY | Capability.LEAD,
     )
     MAJORITY_ROLLBACK = _AlarmSpec(
         "majority_rollback",
@@ -163,7 +158,7 @@ class Alarm(Enum):
             "changes until the school is recovered from that computer."
         ),
         N_(
-            "On that computer, run: lms-desktop admin restart-school. The others will then get the data "
+            "On that computer, choose Repair the school. The others will then get the data "
             "back automatically."
         ),
     )
@@ -198,7 +193,6 @@ class Alarm(Enum):
             "To add it again, run lms-desktop admin join FILE with a new provisioning file. Pending work "
             "will then sync."
         ),
-        Capability.START_EPOCH,
     )
     RECOVERED_ELSEWHERE = _AlarmSpec(
         "recovered_elsewhere",
@@ -208,13 +202,17 @@ class Alarm(Enum):
         ),
         REJOIN_REMEDY,
     )
-    RESTORED_ELSEWHERE = _AlarmSpec(
-        "restored_elsewhere",
+    NEWER_RECORDS = _AlarmSpec(
+        "newer_records",
         N_(
-            "The school was restored from a backup to “{machine}” on {day}. This computer has not rejoined "
-            "since, so work saved here will not sync."
+            "The school was repaired on “{machine}” on {day}, but this computer may have newer records. It "
+            "is keeping them, and does not sync with that computer."
         ),
-        REJOIN_REMEDY,
+        N_(
+            "Leave this computer on. To bring its records back, choose Repair the school on that computer. "
+            "If they were left out on purpose, confirm with Repair the school here. If that was only a "
+            "trial, turn that computer off."
+        ),
     )
     EPOCH_CONFLICT = _AlarmSpec(
         "epoch_conflict",
@@ -222,10 +220,7 @@ class Alarm(Enum):
             "The school was recovered twice. This computer and “{machine}” now belong to separate copies "
             "and cannot sync."
         ),
-        N_(
-            "Choose which copy to keep, then add the other computers to it with a new provisioning file "
-            "(lms-desktop admin join FILE). Their current data will be archived."
-        ),
+        REPAIR_REMEDY,
     )
     PEER_ROLLED_BACK = _AlarmSpec(
         "peer_rolled_back",

@@ -24,7 +24,13 @@ from msgspec import Meta
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.i18n import _
-from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, REBUILD_REMEDY, Alarm, Capability
+from lms_desktop.protocol.alarms import (
+    PEER_COMPARISON_ALARMS,
+    REPAIR_REMEDY,
+    STORAGE_ALARMS,
+    Alarm,
+    Capability,
+)
 from lms_desktop.protocol.models import ModelAction, ModelInventory, ModelSource
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
@@ -307,23 +313,19 @@ class NodeStatus(Extensible):
         return f"{self.quorum_shortfall.message} {advice}"
 
     @property
-    def needs_rebuild(self) -> bool:
-        """Whether the local ledger may be corrupt and should be rebuilt.
-
-        Always false after a majority rollback, when a rebuild could destroy the last copy, and on the only
-        storage node, which has nothing to rebuild from.
-        """
-        if self._has_alarm(Alarm.SOLE_LEDGER_CORRUPT):
-            return False
-        return self.majority_rollback is None and any(
-            active.alarm.suggests_corruption for active in self.alarms
+    def may_need_repair(self) -> bool:
+        """Whether there is no quorum, or an alarm that does not go away by itself or that is about files."""
+        return (
+            not self.quorum
+            or self.majority_rollback is not None
+            or any(not active.alarm.self_healing or active.alarm in STORAGE_ALARMS for active in self.alarms)
         )
 
     @property
     def visible_alarms(self) -> tuple[ActiveAlarm, ...]:
         """The alarms to display. The only storage node omits those that advise a rebuild."""
         if self._has_alarm(Alarm.SOLE_LEDGER_CORRUPT):
-            return tuple(active for active in self._credible_alarms if active.alarm.remedy != REBUILD_REMEDY)
+            return tuple(active for active in self._credible_alarms if active.alarm.remedy != REPAIR_REMEDY)
         return self._credible_alarms
 
     @property
@@ -445,7 +447,7 @@ class CreateSchool(Request[None]):
 class JoinSchool(Request[None]):
     """Start joining a school, given the contents of a provisioning file.
 
-    A machine that was removed or left behind accepts the file only if `rejoin-permit` in its data folder
+    A machine that is or was a member accepts the file only if `rejoin-permit` in its data folder
     contains the file's hash.
     """
 
@@ -454,10 +456,6 @@ class JoinSchool(Request[None]):
 
 class StopNode(AdminRequest):
     """Shut the node down."""
-
-
-class Rebuild(AdminRequest):
-    """Archive the local ledger and download it again from peers."""
 
 
 # --- Queries ---
@@ -1079,120 +1077,6 @@ class VerifyBackup(AdminRequest):
 
 class CancelBackup(AdminRequest):
     """Cancel the running backup or verification. The next backup resumes where it stopped."""
-
-
-class MachineProgress(Extensible):
-    """The highest log index that a machine is known to have reached."""
-
-    machine: int
-    index: int
-
-
-class RecoveryPreview(Extensible):
-    """What an administrator needs to know before recovering the school from this machine.
-
-    Attributes:
-        ahead: The machines known to have a longer log, longest first.
-        pending: The number of items waiting in the local outbox.
-        proof: This machine's proof of key possession, for the recovery command.
-        lost_entries: After a majority rollback, how many local entries the cluster lost.
-        entries_since: How many entries the cluster has committed since that rollback.
-    """
-
-    epoch: int
-    last_index: int
-    ahead: Annotated[tuple[MachineProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
-    pending: int
-    proof: bytes
-    lost_entries: int = 0
-    entries_since: int = 0
-
-
-class GetRecoveryPreview(Request[RecoveryPreview]):
-    """Preview a disaster recovery from this machine by the administrator `author`."""
-
-    author: Number
-
-
-class RecoverSchool(Request[None]):
-    """Start a new epoch on this machine, given an administrator's signed `SchoolRecovery`."""
-
-    envelope: bytes
-
-
-class StartRestore(Request[None]):
-    """Start restoring a backup on a machine without a school, discarding any restore in progress."""
-
-
-class RestoreEntries(Request[int]):
-    """Replay one log part of a backup (`backup.format`). Responds with the last restored index."""
-
-    content: bytes
-
-
-class RestoredState(Extensible):
-    """The state of a restored ledger.
-
-    Attributes:
-        next_number: The next free principal number.
-        machine_key: The signing key of the requested machine.
-        people: The `list_keys_by_username` rows for the requested username.
-        proofs: This machine's proof of key possession for each of those people.
-        kit: The recovery kit's principal ID, or None unless it is registered.
-        kit_proof: This machine's proof of key possession for the kit.
-    """
-
-    cluster_id: bytes
-    index: int
-    head: bytes
-    digest: bytes
-    epoch: int
-    next_number: int
-    machine_key: bytes | None
-    people: msgspec.Raw
-    proofs: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
-    kit: int | None = None
-    kit_proof: bytes = b""
-
-
-class GetRestoredState(Request[RestoredState]):
-    """Get what an administrator needs to verify the restored ledger and sign the new epoch."""
-
-    username: str
-    machine: int
-
-
-class RestoreManifest(Request[Chunks]):
-    """Restore a manifest. Responds with the hashes of the missing chunks."""
-
-    manifest: bytes
-
-
-class RestoreValues(Request[None]):
-    """Restore a backup part that holds autosaves, after the log. Responds once they are on the local disk."""
-
-    content: bytes
-
-
-class RestoreChunk(Request[None]):
-    """Restore a chunk. Responds once it is on the local disk."""
-
-    digest: Hash
-    data: bytes
-
-
-class ListUnrestoredFiles(Request[Annotated[tuple[Text, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
-    """Name the files that the restored ledger refers to, but that this machine lacks."""
-
-
-class FinishRestore(Request[None]):
-    """Complete the restore with a signed `SchoolRecovery`. Responds once the school is running."""
-
-    envelope: bytes
-
-
-class CancelRestore(Request[None]):
-    """Abort the restore and discard its data."""
 
 
 # --- Events ---

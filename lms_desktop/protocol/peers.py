@@ -256,11 +256,16 @@ class Admit(Request[Admitted]):
     envelope: SignedCommand
 
 
-class NotifyNewEpoch(Request[None]):
-    """Announce a disaster recovery. The receiver verifies the `SchoolRecovery` against its own ledger."""
+class NotifyNewEpoch(Request[Count]):
+    """Announce a repair. The receiver verifies the `SchoolRecovery` against its own ledger.
+
+    It responds with the index of its latest work, and acts when the notice is repeated with a `proof`: the
+    sender's signature of `continuation_statement` for that index.
+    """
 
     envelope: SignedCommand
     timestamp_ms: Time
+    proof: Annotated[bytes, Meta(max_length=64)] = b""
 
 
 class NotifyRemoved(Request[None]):
@@ -310,19 +315,6 @@ class RollbackEvidence(Record):
 
 class GetRollbackEvidence(Request[RollbackEvidence]):
     """Ask a peer for the caller's latest known boot and the latest known commit."""
-
-
-class CommittedHead(Record):
-    """The responder's commit index (`last`) and the requested entry's head, or nil if it lacks it."""
-
-    last: Count
-    head: Hash | None
-
-
-class GetHead(Request[CommittedHead]):
-    """Get the head of the committed entry at `index`."""
-
-    index: Count
 
 
 class StaysVoter(Request[bool]):

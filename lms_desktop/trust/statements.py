@@ -17,6 +17,10 @@ _RECOVERY_TAG = domain_tag("restart")
 _KIT_REGISTRATION_TAG = domain_tag("kit-registration")
 _KIT_REPLACEMENT_TAG = domain_tag("kit-replacement")
 _KEY_REPAIR_TAG = domain_tag("key-repair")
+_REPAIR_READ_TAG = domain_tag("repair-read")
+_REPAIR_GRANT_TAG = domain_tag("repair-grant")
+_REPAIR_APPROVAL_TAG = domain_tag("repair-approval")
+_CONTINUATION_TAG = domain_tag("continuation")
 _SNAPSHOT_TAG = domain_tag("snapshot")
 
 
@@ -78,6 +82,26 @@ def kit_replacement_statement(
 def key_repair_statement(cluster_id: bytes, repair: bytes) -> Statement:
     """Return what the recovery kit signs to approve the encoded `repair` of a course's keys."""
     return Statement(tagged_hash(_KEY_REPAIR_TAG, cluster_id, repair))
+
+
+def repair_read_statement(cluster_id: bytes, source_curve: bytes) -> Statement:
+    """Return what a repairing machine signs to read from one other machine, which cannot reuse it."""
+    return Statement(tagged_hash(_REPAIR_READ_TAG, cluster_id, source_curve))
+
+
+def repair_grant_statement(cluster_id: bytes, reader: bytes) -> Statement:
+    """Return what the recovery kit signs so that the machine with this signing key may read like a member."""
+    return Statement(tagged_hash(_REPAIR_GRANT_TAG, cluster_id, reader))
+
+
+def repair_approval_statement(cluster_id: bytes, token: bytes, info: FirstMachine, head: bytes) -> Statement:
+    """Return what an administrator or the kit signs to finish a repair with the log that ends at `head`."""
+    return Statement(tagged_hash(_REPAIR_APPROVAL_TAG, cluster_id, token, _identity_bytes(info), head))
+
+
+def continuation_statement(cluster_id: bytes, epoch_id: bytes, head: bytes) -> Statement:
+    """Return what a storage node signs to say that the log of its epoch contains the entry with `head`."""
+    return Statement(tagged_hash(_CONTINUATION_TAG, cluster_id, epoch_id, head))
 
 
 def snapshot_statement(cluster_id: bytes, nonce: bytes, manifest: Record) -> Statement:

@@ -8,10 +8,13 @@ from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.lifecycle import Lifecycle
 from lms_desktop.node.recovery.notices import EpochNotifier
 from lms_desktop.node.transport.cluster_file import ClusterInfo
+from lms_desktop.protocol.peers import NotifyNewEpoch
 from lms_desktop.school.machines.lifecycle import SchoolRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
+from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
 from lms_desktop.trust.statements import (
+    continuation_statement,
     recovery_statement,
 )
 from tests.node.log_builder import LedgerReplica, LogBuilder
@@ -39,6 +42,18 @@ def make_notifier(
     """Create an `EpochNotifier` that only receives."""
     transport = SimpleNamespace(on_request=lambda request_type, handler: None)
     host: Any = SimpleNamespace(ledger=replica.ledger, alarms=alarms, transport=transport)
-    me: Any = SimpleNamespace(folder=folder, cluster=school)
+    me: Any = SimpleNamespace(folder=folder, cluster=school, identity=SimpleNamespace(signing=MACHINE))
     sender: Any = None
-    return EpochNotifier(me, host, sender, lifecycle)
+    rollback: Any = SimpleNamespace(survivor=None)
+    return EpochNotifier(me, host, sender, lifecycle, rollback)
+
+
+def announce(
+    notifier: EpochNotifier, school: LogBuilder, envelope: Envelope, key: SigningKey = MACHINE
+) -> None:
+    """Announce an epoch that continues the log of `school`, as the machine with `key`."""
+    sender: Any = None
+    index = notifier._handle_notice(sender, NotifyNewEpoch(envelope.raw, 0))
+    head = next((entry.head for entry in school.entries if entry.index == index), b"")
+    proof = continuation_statement(school.cluster_id, envelope_hash(envelope.raw)[:16], head).sign(key)
+    notifier._handle_notice(sender, NotifyNewEpoch(envelope.raw, 1_700_000_000_000, proof))

@@ -1,6 +1,7 @@
 """Real node subprocesses on loopback, with a minimal synchronous client for their local API."""
 
 import json
+import os
 import subprocess
 import sys
 import time
@@ -14,6 +15,7 @@ import zmq
 
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import release_ports, reserve_ports
+from lms_desktop.protocol import repair
 from lms_desktop.protocol.local import (
     PROTOCOLS,
     VERSION,
@@ -31,7 +33,8 @@ from lms_desktop.protocol.local import (
     decode_frame,
 )
 from lms_desktop.protocol.rpc import Request, ResponseT, decode_response
-from lms_desktop.school.machines.machines import TokenAdd
+from lms_desktop.school.machines.lifecycle import SchoolRecovery
+from lms_desktop.school.machines.machines import MachineRegistration, TokenAdd
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, WrappedKeysSet
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.rules import supported_rules_version
@@ -43,6 +46,7 @@ from lms_desktop.trust.genesis import FirstAdministrator, Genesis
 from lms_desktop.trust.keyring import PersonKeys, derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
+from lms_desktop.trust.statements import repair_approval_statement
 from lms_desktop.wire import encode
 from tests.support.polling import until
 from tests.support.timeouts import WAIT_S
@@ -266,6 +270,21 @@ class ProcessCluster:
         return Envelope(1, random_bytes(16), 0, command.KIND, command.body()).sign(
             self.cluster_id, self.keys.signing
         )
+
+    def repair(self, machine: NodeProcess, retained: Sequence[int] = ()) -> None:
+        """Repair as the administrator. If histories conflict, continue the machine's own."""
+        assert self.genesis is not None
+        token = bytes(32)
+        machine.call(repair.StartRepair(token, self.cluster_id))
+        machine.call(repair.SearchMachines(token, machine.status.majority_rollback is None, None))
+        (history,) = machine.call(repair.ListHistories(token, ()))
+        plan = machine.call(repair.PlanRepair(token, history.head, None, self.genesis.administrator.username))
+        info = MachineRegistration.from_machine(plan.info)
+        command = SchoolRecovery(plan.epoch, plan.machine, info, dict(plan.proofs)[1], tuple(retained))
+        key = self.keys.signing
+        envelope = Envelope(1, os.urandom(16), 0, command.KIND, command.body()).sign(self.cluster_id, key)
+        signature = repair_approval_statement(self.cluster_id, token, plan.info, history.head).sign(key)
+        machine.call(repair.FinishRepair(token, repair.KeySignature(key.public, signature), envelope.raw))
 
     def unsigned(self, machine: NodeProcess, request: AdminRequest) -> RunAdminRequest:
         """Sign a request as the administrator, for a running node's current boot."""

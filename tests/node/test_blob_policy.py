@@ -28,7 +28,7 @@ def test_eviction_waits_for_a_leader_and_for_the_end_of_a_recovery(tmp_path: Pat
             assert not policy.is_settled()
             nodes.start(4)
             await eventually(policy.is_settled)
-            for alarm in (Alarm.MAJORITY_ROLLBACK, Alarm.RESTORED_ELSEWHERE, Alarm.LOG_DIVERGED):
+            for alarm in (Alarm.MAJORITY_ROLLBACK, Alarm.NEWER_RECORDS, Alarm.LOG_DIVERGED):
                 host.alarms.set(alarm)
                 assert not policy.is_settled()
                 host.alarms.clear(alarm)

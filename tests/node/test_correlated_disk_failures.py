@@ -10,19 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.node.recovery.rollback_check import CATCH_UP_TIMEOUT_S
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
-    GetIdentity,
-    GetRecoveryPreview,
     JoinSchool,
     ListMachines,
     QuorumShortfall,
-    Rebuild,
-    RecoverSchool,
 )
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.primitives import random_bytes
@@ -65,15 +60,6 @@ def reported_survivor(machine: NodeProcess) -> tuple[str, bool]:
 def online_names(machine: NodeProcess) -> set[str]:
     """Return the names of the machines that this one sees, including rolled-back ones."""
     return {item.name for item in machine.call(ListMachines()).machines if item.online or item.rolled_back}
-
-
-def recover_from(cluster: ProcessCluster, machine: NodeProcess, other_ids: Sequence[int] = ()) -> None:
-    preview = machine.call(GetRecoveryPreview(1))
-    identity = machine.call(GetIdentity())
-    command = build_recovery_command(
-        preview.epoch + 1, number_of(machine), identity, preview.proof, tuple(other_ids)
-    )
-    machine.call(RecoverSchool(cluster.sign(command).raw))
 
 
 def start(machines: Sequence[NodeProcess]) -> None:
@@ -248,20 +234,14 @@ def test_late_survivor_is_reported_to_rolled_back_majority(cluster: ProcessClust
         )
     )
     for machine in cluster.machines:
-        assert "admin rebuild" not in machine.alarm
+        assert "admin repair" not in machine.alarm
         assert not any(item.diverged_at for item in machine.call(ListMachines()).machines), (
             "no machine may be flagged for a rebuild"
         )
         advice = " ".join(item.fix for item in run_checks(machine.data))
-        assert "admin rebuild" not in advice
-        assert "admin restart-school" in advice
-        with pytest.raises(CallRejectedError, match="the rest of the school has lost"):
-            machine.call(cluster.unsigned(machine, Rebuild()))
-
-    preview = late.call(GetRecoveryPreview(1))
-    assert preview.lost_entries >= 2
-    assert preview.entries_since >= 5
-    recover_from(cluster, late, [number for item, number in numbers.items() if item is not late])
+        assert "admin repair" not in advice
+        assert "On that computer, choose Repair" in advice
+    cluster.repair(late, [number for item, number in numbers.items() if item is not late])
     until(lambda: all_have(cluster, latest))
     until(lambda: not any(reported_survivor(machine)[0] for machine in cluster.machines))
 
@@ -283,7 +263,7 @@ def test_rolled_back_nodes_are_never_reported_as_survivors(
         return next((machine for machine in cluster.machines if names == {machine.name}), None)
 
     survivor = until(named_by_all, timeout_s=CATCH_UP_TIMEOUT_S / 2)
-    recover_from(cluster, survivor, [number for item, number in numbers.items() if item is not survivor])
+    cluster.repair(survivor, [number for item, number in numbers.items() if item is not survivor])
     until(lambda: all_have(cluster, latest))
 
 
@@ -301,7 +281,7 @@ def test_cluster_recovers_from_a_remaining_machine(cluster: ProcessCluster, shar
     start(cluster.machines)
     until(lambda: survivor.status.quorum_shortfall)
     assert "kept" in people(survivor)
-    recover_from(cluster, survivor, other_ids)
+    cluster.repair(survivor, other_ids)
     until(lambda: survivor.status.quorum)
     file = cluster.provisioning(survivor)
     for machine in lost:
@@ -334,9 +314,9 @@ def test_stranded_machine_raises_alarm_and_can_rejoin(tmp_path: Path) -> None:
         cluster.add_person(new, "since")
         file = cluster.provisioning(new)
         away.start()
-        permit_rejoin(away.data, file)
-        with pytest.raises(CallRejectedError, match="already belongs to a school"):
+        with pytest.raises(CallRejectedError, match="requires write access"):
             away.call(JoinSchool(file))
+        permit_rejoin(away.data, file)
         until(lambda: "admin join" in away.alarm, timeout_s=180)
         away.call(JoinSchool(file))
         until(lambda: away.number not in (None, old) and "since" in people(away))

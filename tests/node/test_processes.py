@@ -27,7 +27,6 @@ from lms_desktop.protocol.local import (
     ListMachines,
     ListStorageSpace,
     QuorumShortfall,
-    Rebuild,
     Submit,
 )
 from lms_desktop.protocol.peers import RejectedConnection
@@ -243,17 +242,17 @@ def test_divergent_node_stops_applying_until_rebuilt(three_nodes: ProcessCluster
     leader = three_nodes.leader()
     (finding,) = until(lambda: [item for item in run_checks(leader.data) if item.area == "divergence"])
     assert f"The data on {machine.name} differs" in finding.what
-    assert "admin rebuild" in finding.fix
+    assert "admin repair" in finding.fix
     leader.kill()  # The divergent node still votes, but only the third can lead.
     (third,) = (item for item in three_nodes.machines if item not in (leader, machine))
     three_nodes.add_person(third, "thirdalone")
     assert (third.role, machine.role) == ("leader", "voter")
     until(lambda: online_count(machine) == 2)
     with pytest.raises(CallRejectedError, match="Not enough storage computers"):
-        machine.call(three_nodes.unsigned(machine, Rebuild()))
+        three_nodes.repair(machine)
     leader.start()
     until(lambda: online_count(machine) == 3)
-    machine.call(three_nodes.unsigned(machine, Rebuild()))
+    three_nodes.repair(machine)
     three_nodes.wait_for_convergence()
     until(lambda: machine.is_voter)
     (archive,) = machine.data.glob("before-*")
@@ -333,7 +332,7 @@ def test_creating_school_is_idempotent_but_second_school_is_rejected(single_node
     other = ProcessCluster(single_node.folder / "unused", "")
     with pytest.raises(CallRejectedError, match="already belongs to a school"):
         other.create_school(machine)
-    with pytest.raises(CallRejectedError, match="already belongs to a school"):
+    with pytest.raises(CallRejectedError, match="requires write access"):
         machine.call(JoinSchool(single_node.provisioning(machine)))
     other.context.destroy(linger=0)
 

@@ -120,12 +120,14 @@ class DesktopUser:
 
     def restore_from_stick(self) -> None:
         with self._window() as actor:
-            actor.press("welcome.restore", settle=False)
+            actor.press("welcome.repair", settle=False)
             actor.wait_for_text(STICK)
-            actor.type("restore.key", read_recovery_key(self._kit))
-            actor.type("restore.username", ADMINISTRATOR.username)
-            actor.type("restore.passphrase", self._passphrase.read_text())
-            actor.press("restore.start", settle=False)
+            actor.type("repair.key", read_recovery_key(self._kit))
+            actor.type("repair.username", ADMINISTRATOR.username)
+            actor.type("repair.passphrase", self._passphrase.read_text())
+            actor.press("repair.ok", settle=False)
+            actor.wait_for_text("will continue on this computer")
+            actor.press("repair.ok", settle=False)
             actor.wait_until(actor.window.sign_in_view.isVisible)
 
     async def see_the_sleep_lock_while_work_is_unsynced(self) -> None:

@@ -4,12 +4,12 @@ from dataclasses import replace
 from datetime import date
 from typing import Any
 
-from msgspec import structs
+from msgspec import Raw, structs
 
 from lms_desktop.client.audit import erasure as erasure_api
 from lms_desktop.client.courses.years import years_named_by
 from lms_desktop.client.machines import machines as machines_api
-from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
+from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.client.machines.updates import UpdateProgress
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Session
@@ -20,21 +20,23 @@ from lms_desktop.protocol.local import (
     BackupProgress,
     BackupState,
     CompletedBackup,
+    GetIdentity,
     MajorityRollback,
 )
+from lms_desktop.protocol.repair import History, OtherMachine, RepairAction, RepairPlan
 from lms_desktop.school.machines.machines import RulesSupportRow
 from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
 from lms_desktop.views.machines.machine_dialogs import (
-    DisasterRecoveryDialog,
     LabShutdownDialog,
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.machines import SampleQuestionDialog
 from lms_desktop.views.machines.recovery_kit import KitsDialog, NewKitDialog
+from lms_desktop.views.machines.repair import RepairDialog
 from lms_desktop.views.people.old_key_grants import OldKeyGrantsDialog
 from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.people.resets import ResetPassphrasesDialog
@@ -133,8 +135,8 @@ async def administrator_screens(
     await wait_for_render(window)
     machines.show_machines(diverged_page)
     camera.capture("computers-diverged", window)
-    machines._confirm_rebuild()
-    await camera.capture_open_dialog("computer-rebuild", window, "machines.rebuild_ask")
+    machines._open_repair()
+    await camera.capture_open_dialog("repair", window, "repair")
     stranded = structs.replace(page.status, alarms=(make_alarm(Alarm.STRANDED, other="10.0.4.17"),))
     rolled_back = (local, *(structs.replace(row, online=False, rolled_back=True) for row in (other, *more)))
     status, shell = await session.status(), window.shell
@@ -153,15 +155,37 @@ async def administrator_screens(
         machines.show_machines(state)
         camera.capture(name, window)
     shell.refresh_status()
-    peers = tuple((row.machine, row.name) for row in (other, *more))
-    behind = RecoveryPlan(1, 1234, ((other.name, 1240),), 1238, 2, peers, bytes(64))
-    ahead = RecoveryPlan(
-        1, 1234, (), 1234, 0, peers, bytes(64), holds_lost_entries=True, recoverable=37, entries_since=5
+    peers = tuple(OtherMachine(row.machine, row.name, True, False, False) for row in (other, *more[:1]))
+    session = context.session
+    history = History(
+        1234, bytes(32), await session.now_ms(), 1, other.machine, other.name, True, 0, 86, session.zone
     )
-    for name, preview in (("recover-school", behind), ("restore-lost-records", ahead)):
-        await camera.capture_dialog(
-            name, window, DisasterRecoveryDialog(window, context, preview, lambda: None)
-        )
+    info = await session.link.call(GetIdentity())
+    plan = RepairPlan(
+        RepairAction.NEW_EPOCH,
+        session.school,
+        b"",
+        history,
+        b"",
+        6,
+        False,
+        True,
+        peers,
+        2,
+        0,
+        info,
+        Raw(),
+        None,
+        (),
+    )
+    repair_dialog = RepairDialog(window, session.link, context.messages)
+    repair_dialog.show_summary(RepairSummary(plan, ("Biology / Cells / Mia Larsen",), ()))
+    await camera.capture_dialog("repair-summary", window, repair_dialog)
+    repair_dialog = RepairDialog(window, session.link, context.messages)
+    repair_dialog.show_conflict(
+        (history, structs.replace(history, submissions=61, repaired_at=history.timestamp))
+    )
+    await camera.capture_dialog("repair-conflict", window, repair_dialog)
     await camera.capture_dialog("diagnostics", window, DiagnosticsDialog(window, context))
     await camera.capture_page("school-settings", window, Route("school_settings"))
     terms = three_terms(date(2026, 11, 2))

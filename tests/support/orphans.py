@@ -12,7 +12,6 @@ from lms_desktop.client.grading import comment_bank, returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes
@@ -20,16 +19,14 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, wait_for_voters
-from lms_desktop.node.bootstrap import open_node_state
 from lms_desktop.node.recovery.archive import create_archive_folder
-from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, sign_recovery_proof
-from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course, CourseUnenrol
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
+from tests.support.backups import start_epoch_in_place
 from tests.support.course_items import add_material
 from tests.support.images import png
 from tests.support.polling import eventually
@@ -144,13 +141,8 @@ async def abandoned_history(classroom: Classroom) -> AsyncIterator[None]:
     shutil.copytree(
         image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*", "values-*", "blobs")
     )
-    async with contextlib.AsyncExitStack() as stack:
-        records = open_node_state(LogStorage.open(node.data), None, now, stack)
-        assert records.cluster is not None
-        proof = sign_recovery_proof(records.ledger, records.identity, classroom.admin.person.number)
-        order = build_recovery_command(records.ledger.epoch + 1, records.cluster.machine, facts, proof, ())
-    (node.data / PENDING_RECOVERY_FILE).write_bytes(
-        classroom.admin.sign(classroom.admin.keys, classroom.admin.new_command_id(), order).raw
+    await start_epoch_in_place(
+        node.data, facts, classroom.admin.person.number, classroom.admin.keys.signing, now
     )
     await node.restart()
 

@@ -65,7 +65,12 @@ class Templates:
 
     @contextmanager
     def copy(
-        self, template: Template[T], *, run: Run = asyncio.run, command: tuple[str, ...] | None = None
+        self,
+        template: Template[T],
+        *,
+        run: Run = asyncio.run,
+        command: tuple[str, ...] | None = None,
+        start: bool = True,
     ) -> Iterator[tuple[DemoSchool, T]]:
         """Start a copy of a template in a new folder, and stop it on exit.
 
@@ -73,6 +78,7 @@ class Templates:
             template: Built on first use, separately for real and quick key derivation.
             run: Runs a coroutine to completion. Tests on Qt's event loop pass their own.
             command: Runs the copy's nodes in place of the product's `node` subcommand.
+            start: If false, the nodes stay off.
 
         Yields:
             The school, with its `people`, a leader and every node caught up; and the builder's result.
@@ -88,7 +94,8 @@ class Templates:
         school = DemoSchool(folder, template.node_names, command=command)
         school.people.extend(people)
         with _closing(school, ports if is_cluster else []):
-            run(_start(school))
+            if start:
+                run(_start(school))
             yield school, result
 
 
@@ -125,7 +132,7 @@ async def _start(school: DemoSchool) -> None:
 
 async def _settle(school: DemoSchool) -> None:
     """Wait until there is a leader, the ledger has the nodes' current ports, and all have applied it."""
-    await wait_for_voters(school.nodes)
+    await wait_for_voters(school.nodes[:3] if len(school.nodes) > 2 else school.nodes[:1])
     ports = {node.port for node in school.nodes}
     async with asyncio.timeout(WAIT_S):
         while True:

@@ -40,7 +40,7 @@ def contents(folder: Path) -> dict[Path, bytes | None]:
         "node --host 127.0.0.1 --port 0 --files-port 0",
         "node --reset-identity --discard-work",
         "admin backup .",
-        "admin rebuild",
+        "admin repair",
         "calendar show",
         "gateway --site . --port 0",
         "doctor",

@@ -191,7 +191,7 @@ def _recovery_kit_blocks(text: RecoveryKitText) -> list[str]:
         line(
             _(
                 "If no computer has the school's data any more, install LMS Desktop on another one and "
-                "choose “Restore from a backup”. This page does not replace a backup."
+                "choose “Repair the school”. This page does not replace a backup."
             )
         ),
     ]

@@ -3,6 +3,7 @@
 import time
 from typing import Final
 
+from lms_desktop.backup.format import BackupHeader
 from lms_desktop.client.machines.machines import DAY_MS
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
@@ -105,3 +106,19 @@ async def verify_backup(session: Session, *, name: str) -> None:
 async def cancel_backup(session: Session) -> None:
     """Cancel the running job. The next backup reuses what was already written."""
     await session.send_admin_request(CancelBackup())
+
+
+def summarize_contents(header: BackupHeader) -> BackupContents:
+    """Return the log position and the counts recorded in a backup's header."""
+    counts = header.counts
+    return BackupContents(
+        header.index,
+        header.timestamp,
+        counts.people,
+        counts.courses,
+        counts.assignments,
+        counts.submissions,
+        counts.files,
+        counts.bytes,
+        counts.missing,
+    )

@@ -25,7 +25,6 @@ from lms_desktop.protocol.local import (
     MachineInfo,
     NodeStatus,
     ReadAnswer,
-    Rebuild,
     StopNode,
     TutorState,
 )
@@ -373,15 +372,6 @@ async def remove_machine(session: Session, *, machine: int) -> WriteResult:
     return await session.send(MachineUpdate(machine, None, None, None, True), label=_("Computer removed"))
 
 
-async def rebuild_ledger(session: Session) -> None:
-    """Make the local node set its ledger aside and download it from its peers. Administrators only.
-
-    Raises:
-        NodeRequestError: Too few peers are online.
-    """
-    await session.send_admin_request(Rebuild())
-
-
 async def stop_node(session: Session) -> None:
     """Stop the local node. Administrators only."""
     await session.send_admin_request(StopNode())
@@ -495,6 +485,8 @@ def _format_item_count(number: int) -> str:
     return ngettext("{n} unsynced item", "{n} unsynced items", number).format(n=number)
 
 
+EARLIEST_PLAUSIBLE_MS = 1_735_689_600_000
+"""The start of 2025. A clock that shows an earlier date has been reset, usually by a flat battery."""
 CLOCK_NOTICE_MS = 14 * DAY
 """How long a clock correction is reported afterwards."""
 
@@ -518,6 +510,14 @@ async def get_clock_notice(link: Link, status: NodeStatus) -> ClockNotice:
         return ClockNotice()
     zone = rows[0].zone
     now = int(time.time() * 1000) + status.ahead_ms
+    if now < min(status.timestamp_ms, EARLIEST_PLAUSIBLE_MS):
+        return ClockNotice(
+            _(
+                "This computer's date is wrong: {time}. Set the date and time in the operating system's "
+                "settings. Until then, the school's clock stands still."
+            ).format(time=format_time_with_zone(now, zone)),
+            is_ahead=True,
+        )
     if status.timestamp_ms > now + 3 * MINUTE:
         return ClockNotice(
             _(

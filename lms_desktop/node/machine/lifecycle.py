@@ -39,12 +39,7 @@ class MachineState(Enum):
     JOINING = (
         "joining",
         translatable("This computer is joining a school"),
-        translatable("To create or restore a school, use a computer without a provisioning file."),
-    )
-    RESTORING = (
-        "restoring",
-        translatable("A backup is being restored on this computer"),
-        translatable("Wait for the restore to finish, or cancel it."),
+        translatable("To create a school, use a computer without a provisioning file."),
     )
     MEMBER = "member", ALREADY_MEMBER_MESSAGE, ALREADY_MEMBER_HINT
     GUEST = "guest", ALREADY_MEMBER_MESSAGE, ALREADY_MEMBER_HINT
@@ -84,14 +79,13 @@ TRANSITIONS: Final[Mapping[MachineState, frozenset[MachineState]]] = MappingProx
         MachineState.FRESH: frozenset(
             (
                 MachineState.JOINING,
-                MachineState.RESTORING,
+                MachineState.REBUILDING,
                 MachineState.MEMBER,
                 MachineState.GUEST,
                 MachineState.LEFT_BEHIND,
             )
         ),
-        MachineState.JOINING: frozenset((MachineState.MEMBER, MachineState.GUEST)),
-        MachineState.RESTORING: frozenset((MachineState.FRESH, MachineState.MEMBER)),
+        MachineState.JOINING: frozenset((MachineState.MEMBER, MachineState.GUEST, MachineState.REBUILDING)),
         MachineState.MEMBER: frozenset(
             (MachineState.LEFT_BEHIND, MachineState.REMOVED, MachineState.REBUILDING)
         ),

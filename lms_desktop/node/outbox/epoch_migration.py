@@ -25,7 +25,9 @@ from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions.submissions import Submission
 
 
-def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKey], bool]) -> None:
+def migrate_outbox(
+    folder: Path, archive: Path, has_outcome: Callable[[CommandKey], bool], *, keeps_pending: bool = False
+) -> None:
     """Prepare a closed outbox for a new epoch whose ledger may lack previously accepted commands.
 
     Epoch-independent items are queued again; the ledger deduplicates those that it still has. Of the others,
@@ -36,6 +38,8 @@ def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKe
     Args:
         archive: The folder that receives an unmodified copy.
         has_outcome: Whether the new epoch's ledger, as far as it is available, has a command.
+        keeps_pending: The new epoch has all of this machine's log, so the IDs in pending items keep their
+            meaning. It is ignored if an accepted item is missing, which shows that the log was once longer.
 
     Raises:
         sqlite3.Error: The disk cannot be written.
@@ -54,7 +58,8 @@ def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKe
             db.execute("VACUUM INTO ?", (str(archive / outbox_db.FILE_NAME),))
         db.execute("BEGIN IMMEDIATE")
         items = list(map(Item.from_row, db.execute(SELECT_ITEMS)))
-        stale = find_stale_items(items, has_outcome)
+        is_continued = keeps_pending and all(has_outcome(item.key) for item in items if item.code == 0)
+        stale = set() if is_continued else find_stale_items(items, has_outcome)
         for item in items:
             if item.code == 0 and item.key in stale:
                 db.execute(

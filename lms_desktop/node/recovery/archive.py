@@ -99,23 +99,29 @@ def archive_if_scheduled(folder: Path, log: Callable[[str], None] = _log.warning
     if cluster is not None and previous is not None and previous.epoch < cluster.epoch:
         # Migrate first, while the old epoch is still recorded. The new ledger is not available yet.
         migrate_outboxes(folder, archive_folder, lambda key: False)
-    moved = [
-        SEGMENTS_DIR,
-        *(path.name for path in folder.glob(f"{log_storage.LEDGER_FILE}*")),
-        cluster_file.CLUSTER_FILE,
-    ]
-    # A rejoining machine may join another school, where machine numbers differ.
-    if cluster is None:
-        moved += [*_outbox_files(folder), identities.KEY_FILE, boots.BOOTS_FILE, majority_rollback.FILE]
-    for name in moved:
-        if (folder / name).exists():
-            filesystem.replace(folder / name, archive_folder / name)
-    if cluster is not None:
+    move_ledger(folder, archive_folder)
+    if cluster is None:  # A rejoining machine may join another school, where machine numbers differ.
+        names = [*_outbox_files(folder), identities.KEY_FILE, boots.BOOTS_FILE, majority_rollback.FILE]
+        _move(names, folder, archive_folder)
+    else:
         cluster_file.save_cluster_info(folder, cluster)
     filesystem.remove(marker)
     filesystem.fsync_directory(folder)  # first: a marker without the resync folder would mean a rejoin
     filesystem.remove_folder(folder / RESYNC_FOLDER, ignore_errors=True)
     log(f"archived this machine's previous data in {archive_folder.name}")
+
+
+def move_ledger(folder: Path, archive_folder: Path) -> None:
+    """Archive the log, its damaged copies, and the file that says which epoch they belong to."""
+    databases = [path.name for path in folder.glob(f"{log_storage.LEDGER_FILE}*")]
+    _move([SEGMENTS_DIR, *databases, cluster_file.CLUSTER_FILE], folder, archive_folder)
+
+
+def _move(names: list[str], folder: Path, archive_folder: Path) -> None:
+    for name in names:
+        if (folder / name).exists():
+            filesystem.replace(folder / name, archive_folder / name)
+    filesystem.fsync_directory(archive_folder)
 
 
 def restore_archived_outbox(folder: Path, cluster: ClusterInfo) -> None:
@@ -163,11 +169,25 @@ def _outbox_files(folder: Path) -> list[str]:
     return [*(path.name for path in folder.glob(HANDOFF_DIR)), *db_files]
 
 
-def migrate_outboxes(folder: Path, archive_folder: Path, has_outcome: Callable[[CommandKey], bool]) -> None:
-    """Run `migrate_outbox` on both the node's own outbox and its hinted-handoff outbox."""
+def migrate_outboxes(
+    folder: Path,
+    archive_folder: Path,
+    has_outcome: Callable[[CommandKey], bool],
+    *,
+    keeps_pending: bool = False,
+) -> None:
+    """Run `migrate_outbox` on both the node's own outbox and its hinted-handoff outbox.
+
+    `keeps_pending` applies only to the former, because other machines may have known a longer log.
+    """
     (archive_folder / HANDOFF_DIR).mkdir(mode=0o700, exist_ok=True)
     for subfolder in ("", HANDOFF_DIR):
-        epoch_migration.migrate_outbox(folder / subfolder, archive_folder / subfolder, has_outcome)
+        epoch_migration.migrate_outbox(
+            folder / subfolder,
+            archive_folder / subfolder,
+            has_outcome,
+            keeps_pending=keeps_pending and not subfolder,
+        )
 
 
 def create_archive_folder(folder: Path) -> Path:

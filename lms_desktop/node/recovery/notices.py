@@ -1,16 +1,18 @@
 """Notices between machines that no longer accept each other's connections.
 
 A notice goes to the files port with a key that every machine of the school can derive and that permits
-nothing else (`NOTICE_REQUESTS`). Its content must be signed by an administrator or the recovery kit.
+only `NOTICE_REQUESTS`. Each of those proves its own authority.
 
-This is how machines from an earlier epoch learn of a restore or disaster recovery. One that the recovery
-command includes archives its ledger and follows. Any other raises an alarm and stays in its old epoch until
-an administrator adds it again. Removal notices are sent by `membership.removal`.
+This is how machines from an earlier epoch learn of a repair. A machine archives its ledger and follows by
+itself only if the repair kept it as a member, and the new log has all the work in its own. One with newer
+work raises an alarm and carries on, so that another repair can use it. Removal notices are sent by
+`membership.removal`.
 """
 
 import asyncio
 import logging
 import time
+from collections import deque
 from collections.abc import Collection
 from typing import Final
 
@@ -23,19 +25,26 @@ from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.recovery.archive import schedule_resync
+from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
 from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch, Peer
-from lms_desktop.protocol.rpc import Request
+from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.machines.lifecycle import SchoolRecovery, list_epochs, parse_recovery_entry
 from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.school.people.recovery_kit import registered_kit
 from lms_desktop.trust.envelope import Envelope, decode_payload, encode_payload, envelope_hash
 from lms_desktop.trust.keyring import notice_keys
+from lms_desktop.trust.statements import continuation_statement
 
 REQUEST_TIMEOUT_S: Final = 3.0
+MAX_ANNOUNCED: Final = 8
+_SELECT_LAST_WORK: Final = """
+SELECT v.idx FROM ledger_outcomes v CROSS JOIN ledger_client_sessions l ON l.number = v.client_session
+CROSS JOIN school_people p ON p.person = l.author WHERE v.code = 0 ORDER BY v.idx DESC LIMIT 1
+"""
 _log = logging.getLogger(__name__)
 
 
@@ -47,20 +56,21 @@ class NoticeSender:
         self._keys = notice_keys(me.cluster.cluster_id)
         self._header = replace(me.header, machine=0).frame()
 
-    async def send(self, curve_public: bytes, host: str, port: int, notice: Request[None]) -> bool:
-        """Send a notice to a machine's files port. Return whether it was accepted."""
+    async def send(
+        self, curve_public: bytes, host: str, port: int, notice: Request[ResponseT]
+    ) -> ResponseT | None:
+        """Send a notice to a machine's files port. Return its response, or None if that fails."""
         address = f"tcp://{host}:{port}"
         try:
             caller = RpcClient(self._context, self._keys, curve_public, address)
         except PeerError:
-            return False
+            return None
         try:
-            await caller.request(self._header, notice, REQUEST_TIMEOUT_S)
+            return await caller.request(self._header, notice, REQUEST_TIMEOUT_S)
         except PeerError:
-            return False  # usually offline; otherwise it rejected the notice
+            return None  # usually offline; otherwise it rejected the notice
         finally:
             caller.close()
-        return True
 
 
 def is_signed_by_administrator(ledger: Ledger, envelope: Envelope) -> bool:
@@ -70,11 +80,22 @@ def is_signed_by_administrator(ledger: Ledger, envelope: Envelope) -> bool:
 
 
 class EpochNotifier:
-    """Tells machines from earlier epochs about the current one (as leader), and handles such notices."""
+    """Tells machines from earlier epochs about the current one, and handles such notices."""
 
-    def __init__(self, me: LocalMachine, host: RaftHost, notices: NoticeSender, lifecycle: Lifecycle) -> None:
+    def __init__(
+        self,
+        me: LocalMachine,
+        host: RaftHost,
+        notices: NoticeSender,
+        lifecycle: Lifecycle,
+        rollback: MajorityRollbackDetector,
+    ) -> None:
+        self._rollback = rollback
         self._folder = me.folder
         self._cluster = me.cluster
+        self._key = me.identity.signing
+        self.announced: deque[Peer] = deque(maxlen=MAX_ANNOUNCED)
+        """Machines that are said to have repaired the school. A repair here asks them too."""
         self._host = host
         self._ledger = host.ledger
         self._transport = host.transport
@@ -94,16 +115,20 @@ class EpochNotifier:
     # --- Sending ---
 
     async def _notify_loop(self) -> None:
+        timeouts = self._host.timeouts
         while True:
+            is_sender = False
             try:
-                if self._host.is_leader and self._ledger.epoch > 1:
+                # A stale machine may know no storage node but the one that made the repair.
+                is_sender = self._ledger.epoch == self._cluster.epoch and (
+                    self._host.is_leader or list_epochs(self._ledger.db)[-1].machine == self._cluster.machine
+                )
+                if is_sender:
                     await self._notify_stale_machines()
             except Exception:  # disk errors may be transient
                 _log.exception("could not notify machines from earlier epochs; will retry")
             await asyncio.sleep(
-                self._host.timeouts.epoch_notice_interval_s
-                if self._host.is_leader
-                else self._host.timeouts.epoch_notice_poll_s
+                timeouts.epoch_notice_interval_s if is_sender else timeouts.epoch_notice_poll_s
             )
 
     async def _notify_stale_machines(self) -> None:
@@ -117,13 +142,32 @@ class EpochNotifier:
         raw, _attestations = decode_payload(entry.payload)
         machines = self._ledger.machines()
         addresses = {(machine.host, machine.files_port) for machine in machines if machine.active}
-        for record in machines:
-            if self._may_be_stale(record, addresses):
-                try:
-                    target = record.curve_public, record.host, record.files_port
-                    await self._notices.send(*target, NotifyNewEpoch(raw, entry.timestamp))
-                except Exception:  # one failure must not stop the rest
-                    _log.exception("could not notify machine %d of the new epoch", record.number)
+        notice = NotifyNewEpoch(raw, entry.timestamp)
+        stale = [record for record in machines if self._may_be_stale(record, addresses)]
+        results = await asyncio.gather(
+            *(self._notify(record, notice) for record in stale), return_exceptions=True
+        )
+        for error in filter(None, results):
+            _log.error("could not notify a machine of the new epoch", exc_info=error)
+
+    async def _notify(self, record: MachineRecord, notice: NotifyNewEpoch) -> None:
+        """Try the recorded address, the one that the repair found, and that of its last connection."""
+        found = self._cluster.peers.get(record.number, record.peer)
+        caller = self._transport.authenticator.last_hosts.get(record.number, found.host)
+        addresses = (
+            (caller, found.files_port),
+            (found.host, found.files_port),
+            (record.host, record.files_port),
+        )
+        for address in dict.fromkeys(addresses):
+            index = await self._notices.send(record.curve_public, *address, notice)
+            if index is not None:
+                head, _timestamp = self._ledger.position_at(index) or (b"", 0)
+                proof = continuation_statement(self._cluster.cluster_id, self._cluster.epoch_id, head).sign(
+                    self._key
+                )
+                await self._notices.send(record.curve_public, *address, replace(notice, proof=proof))
+                return
 
     def _may_be_stale(self, record: MachineRecord, addresses: Collection[tuple[str, int]]) -> bool:
         """Return whether a machine may still be in an earlier epoch.
@@ -139,45 +183,53 @@ class EpochNotifier:
 
     # --- Receiving ---
 
-    def _handle_notice(self, _: Sender, notice: NotifyNewEpoch) -> None:
+    def _handle_notice(self, _: Sender, notice: NotifyNewEpoch) -> int:
         envelope = Envelope.parse(notice.envelope)
         command = parse_recovery_entry(encode_payload(notice.envelope, []))
+        info = command.info
+        peer = Peer(info.curve_public, info.host, info.port, info.files_port)
+        if peer not in self.announced:
+            self.announced.append(peer)
         is_from_kit = envelope.author == registered_kit(self._ledger.db) and self._ledger.is_signed(envelope)
         is_authorised = is_from_kit or is_signed_by_administrator(self._ledger, envelope)
         if not is_authorised or command.epoch < self._cluster.epoch:
             raise PeerError("rejected", "The notice is not signed by an administrator")
         epoch_id = envelope_hash(notice.envelope)[: len(GENESIS_EPOCH_ID)]
+        index, head = self._last_work()
+        if not notice.proof or epoch_id == self._cluster.epoch_id:
+            return index
+        day = time.strftime("%Y-%m-%d", time.gmtime(notice.timestamp_ms / 1000))
+        statement = continuation_statement(self._cluster.cluster_id, epoch_id, head)
+        is_continued = any(statement.is_signed_by(key, notice.proof) for key in self._storage_keys(command))
         if command.epoch == self._cluster.epoch:
-            if epoch_id != self._cluster.epoch_id:
-                # Two recoveries started the same epoch. An administrator must choose between them.
-                self._mark_left_behind(Alarm.EPOCH_CONFLICT, machine=command.info.name)
-            return
-        if self._cluster.machine in command.retained_machines:
-            info = command.info
-            peer = Peer(info.curve_public, info.host, info.port, info.files_port)
+            self._host.alarms.set(Alarm.EPOCH_CONFLICT, machine=info.name)
+        elif command.goes_back or not is_continued:
+            self._host.alarms.set(Alarm.NEWER_RECORDS, day=day, machine=info.name)
+        elif self._cluster.machine in command.retained_machines:
+            peers = {command.machine: peer}
             cluster = ClusterInfo(
-                self._cluster.cluster_id,
-                command.epoch,
-                self._cluster.machine,
-                {command.machine: peer},
-                epoch_id,
+                self._cluster.cluster_id, command.epoch, self._cluster.machine, peers, epoch_id
             )
             schedule_resync(self._folder, cluster)
             self._lifecycle.restart()
-            return
-        day = time.strftime("%Y-%m-%d", time.gmtime(notice.timestamp_ms / 1000))
-        alarm = Alarm.RECOVERED_ELSEWHERE if self._is_in_place(command) else Alarm.RESTORED_ELSEWHERE
-        self._mark_left_behind(alarm, day=day, machine=command.info.name)
+        else:
+            if not self._lifecycle.state.is_excluded:
+                self._lifecycle.transition_to(MachineState.LEFT_BEHIND)
+            self._host.alarms.set(Alarm.RECOVERED_ELSEWHERE, day=day, machine=info.name)
+        return index
 
-    def _mark_left_behind(self, alarm: Alarm, **values: str) -> None:
-        if not self._lifecycle.state.is_excluded:
-            self._lifecycle.transition_to(MachineState.LEFT_BEHIND)
-        self._host.alarms.set(alarm, **values)
+    def _last_work(self) -> tuple[int, bytes]:
+        """Return the index and head that a new epoch must contain: those of the last command by a person.
 
-    def _is_in_place(self, command: SchoolRecovery) -> bool:
-        """Return whether the school was recovered on an existing machine rather than restored.
-
-        Keys are compared, because the local ledger may have given a new machine's number to another.
+        After a majority rollback, the true history is the survivor's, whatever was written here since.
         """
-        record = self._ledger.machine(command.machine)
-        return record is not None and record.signing_public == command.info.signing_public
+        if survivor := self._rollback.survivor:
+            return survivor.last.index, survivor.last.head
+        (index,) = self._ledger.db.execute(_SELECT_LAST_WORK).fetchone() or (1,)
+        position = self._ledger.position_at(index)
+        assert position is not None
+        return index, position[0]
+
+    def _storage_keys(self, command: SchoolRecovery) -> list[bytes]:
+        retained = filter(None, map(self._ledger.storage_node, command.retained_machines))
+        return [command.info.signing_public, *(record.signing_public for record in retained)]

@@ -1,6 +1,6 @@
-"""Saves evidence of a diverged ledger, and rebuilds the ledger at an administrator's request.
+"""Saves evidence of a diverged ledger, and checks that the school can spare it for a rebuild.
 
-On `Rebuild` the node archives its ledger, restarts in a new incarnation and downloads the log again. It
+In a rebuild the node archives its ledger, restarts in a new incarnation and downloads the log again. It
 cannot vote at first, so it checks beforehand that a majority of voters remains without it.
 
 It declares itself leaving before it asks. Of several concurrent rebuilds, the last to ask therefore counts
@@ -13,7 +13,7 @@ import asyncio
 import json
 import logging
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -26,9 +26,7 @@ from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.recovery.archive import schedule_resync
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.transport.cluster_file import LocalMachine
-from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.alarms import Alarm, Capability
-from lms_desktop.protocol.local import Rebuild
 from lms_desktop.protocol.peers import StaysVoter
 from lms_desktop.school import rules
 from lms_desktop.system import filesystem
@@ -40,24 +38,15 @@ _log = logging.getLogger(__name__)
 
 
 class RebuildCoordinator:
-    """Records divergence evidence and handles `Rebuild` requests."""
+    """Records divergence evidence and schedules the rebuild that a repair asks for."""
 
-    def __init__(
-        self,
-        me: LocalMachine,
-        host: RaftHost,
-        gossip: Gossip,
-        server: LocalServer,
-        restart_node: Callable[[], None],
-    ) -> None:
+    def __init__(self, me: LocalMachine, host: RaftHost, gossip: Gossip) -> None:
         self._me = me
         self._host = host
         self._gossip = gossip
-        self._restart_node = restart_node
         self._recorded: set[Alarm] = set()
         self._leaving = asyncio.Lock()
         """Acquired when a rebuild is requested, and released only if it is abandoned."""
-        server.register(Rebuild, self._rebuild)
         host.transport.on_request(StaysVoter, lambda *_: self._host.is_voter and not self._leaving.locked())
 
     def tick(self) -> None:
@@ -103,19 +92,8 @@ class RebuildCoordinator:
             },
         }
 
-    async def _rebuild(self, _: Rebuild) -> None:
-        """Schedule a resync and restart. Raises `RequestRejectedError` if that would be unsafe."""
-        if Alarm.MAJORITY_ROLLBACK in self._host.alarms:
-            raise RequestRejectedError(
-                "majority_rollback",
-                translatable(
-                    "Rebuilding is disabled because one computer still has data that the rest of the "
-                    "school has lost"
-                ),
-                hint=translatable(
-                    "Recover the school from that computer. The others will follow automatically."
-                ),
-            )
+    async def schedule_rebuild(self) -> None:
+        """Make the next boot download the log again. Raises `RequestRejectedError` if that is unsafe."""
         await self._leaving.acquire()
         try:
             await self._require_majority()
@@ -123,7 +101,6 @@ class RebuildCoordinator:
         except BaseException:
             self._leaving.release()
             raise
-        self._restart_node()
 
     async def _require_majority(self) -> None:
         """Poll the voters until a majority will stay. Raises `RequestRejectedError` if none will."""
@@ -172,15 +149,12 @@ def _no_quorum_error(leaving: Sequence[str]) -> RequestRejectedError:
             "no_quorum",
             translatable("Another storage computer is still rebuilding, and not enough others are online"),
             location=", ".join(leaving),
-            hint=translatable("Wait for it to finish, then rebuild this computer."),
+            hint=translatable("Wait for it to finish, then repair again."),
         )
     return RequestRejectedError(
         "no_quorum",
         translatable("Not enough storage computers are online to keep the school running during the rebuild"),
-        hint=translatable(
-            "Turn on more storage computers. If they are permanently lost, recover the school from a "
-            "healthy computer."
-        ),
+        hint=translatable("Turn on more storage computers, then repair again."),
     )
 
 

@@ -42,7 +42,8 @@ REQUEST_TIMEOUT_S: Final = 1.0
 RETRY_DELAY_S: Final = 0.25
 POLL_INTERVAL_S: Final = 0.05
 CATCH_UP_TIMEOUT_S: Final = 60.0
-SAVE_INTERVAL_S: Final = 30.0
+SAVE_INTERVAL_S: Final = 2.0
+"""After a power cut, a workstation can prove its log to a repair only up to the saved announcement."""
 _log = logging.getLogger(__name__)
 
 
@@ -115,7 +116,7 @@ class RollbackCheck:
 
     async def _save(self) -> None:
         latest = self._replication.latest
-        if latest is None or latest is self._saved:
+        if latest is None or (self._saved is not None and latest.head == self._saved.head):
             return
         try:
             await asyncio.to_thread(filesystem.write_atomically, self._me.folder / FILE, latest.raw, 0o600)

@@ -35,7 +35,7 @@ def salvage(
             db.execute("PRAGMA journal_mode=DELETE")  # so that the commit leaves a single file
             with db:
                 columns = [name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))]
-                for row in filter(is_valid, _readable_rows(path, table)):
+                for row in filter(is_valid, readable_rows(path, table)):
                     names = ",".join(columns[: len(row)])  # Corruption may have prevented a migration.
                     with suppress(sqlite3.IntegrityError):
                         db.execute(
@@ -59,15 +59,15 @@ def _replacement_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.new")
 
 
-def _readable_rows(path: Path, table: str) -> Iterator[Sequence[object]]:
-    """Yield the rows of a corrupt database, seeking past those that cannot be read."""
-    with closing(sqlite3.connect(path)) as db:
+def readable_rows(path: Path, table: str, first: int = 1) -> Iterator[Sequence[object]]:
+    """Yield the rows of a corrupt database from row ID `first`, seeking past those that cannot be read."""
+    with closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)) as db:
         db.execute("PRAGMA writable_schema=ON")  # also makes SQLite read a truncated file
         try:
             db.execute(f"SELECT * FROM {table} LIMIT 0")
         except (sqlite3.DatabaseError, UnicodeError):
             return
-        rowid = last_read = 0
+        rowid = last_read = first - 1
         while rowid - last_read < _MAX_SALVAGE_GAP:
             rowid += 1
             with suppress(sqlite3.DatabaseError, UnicodeError):

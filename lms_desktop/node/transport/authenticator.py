@@ -54,6 +54,8 @@ class Authenticator:
         self._attempts: dict[tuple[bytes, str], RejectedConnection] = {}
         self._on_authenticated = Listeners()
         self._banned_until: dict[bytes, float] = {}
+        self.last_hosts: dict[int, str] = {}
+        """The IP address from which each machine on the allow list last connected."""
         self.worker_keys: set[bytes] = set()
         """CURVE public keys of the running tutor workers."""
         self._socket: zmq.Socket[bytes] = context.socket(zmq.ROUTER)
@@ -67,6 +69,8 @@ class Authenticator:
     def set_allow_list(self, allow_list: AllowList) -> None:
         """Replace the allow list, and drop the rejected attempts of machines that are now on it."""
         self._allow_list = allow_list
+        for machine in self.last_hosts.keys() - allow_list.machines.values():
+            del self.last_hosts[machine]
         for attempt_key in [
             attempt_key for attempt_key in self._attempts if attempt_key[0] in allow_list.machines
         ]:
@@ -123,6 +127,7 @@ class Authenticator:
         user = b"" if reason else key.hex().encode("ascii")
         try_send(self._socket, [route, b"", _ZAP_VERSION, request, status, text, user, b""])
         if not reason and domain in (PEER_DOMAIN, FILES_DOMAIN) and key in self._allow_list.machines:
+            self.last_hosts[self._allow_list.machines[key]] = address.decode("ascii", "replace")
             self._on_authenticated.notify(self._allow_list.machines[key])
 
     def _rejection_reason(self, domain: bytes, mechanism: bytes, key: bytes) -> str:

@@ -61,6 +61,7 @@ from lms_desktop.protocol.peers import (
     PartAck,
     Peer,
 )
+from lms_desktop.protocol.repair import SourceRequest
 from lms_desktop.protocol.rpc import (
     MAX_MESSAGE_BYTES,
     Call,
@@ -73,7 +74,7 @@ from lms_desktop.protocol.rpc import (
 )
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
-NOTICE_REQUESTS: Final = (NotifyNewEpoch, NotifyRemoved)
+NOTICE_REQUESTS: Final = (NotifyNewEpoch, NotifyRemoved, SourceRequest)
 """The only requests allowed with the notice key (see `recovery.notices`)."""
 NOTICE_TOKEN_ID = -1
 """The reserved join token ID of the notice key."""

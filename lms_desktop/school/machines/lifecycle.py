@@ -70,6 +70,7 @@ from lms_desktop.wire import InvalidDataError, WireError, decode
 _MIN_ID_GAP: Final = 1 << 32
 _ID_GAP_RANGE: Final = 1 << 40
 
+MAX_SKIPPED_EPOCHS: Final = 100
 DEFAULT_IDLE_MINUTES: Final = 10
 MAX_IDLE_MINUTES: Final = 30
 IdleMinutes = Annotated[int, Meta(ge=1, le=MAX_IDLE_MINUTES)]
@@ -96,9 +97,11 @@ class SchoolRecovery(Command):
     """Start a new epoch from a backup or from a surviving machine (administrators).
 
     Attributes:
+        epoch: It may skip the numbers that conflicting histories have used.
         machine: The epoch's only initial voter: an existing machine, or the next principal ID for a new one.
         proof: That machine's signature of `recovery_statement`.
         retained_machines: Other machines that remain members. All the rest are retired.
+        goes_back: Later records are undone on purpose, so no machine follows without a local confirmation.
     """
 
     TRAITS = Trait.BOOKKEEPING
@@ -108,6 +111,7 @@ class SchoolRecovery(Command):
     info: MachineRegistration
     proof: Signature
     retained_machines: Annotated[tuple[Number, ...], length_range(0, limits.MAX_RETAINED_MACHINES)] = ()
+    goes_back: bool = False
 
 
 class KitRecovery(SchoolRecovery):
@@ -333,7 +337,7 @@ def _apply_school_recovery(db: Database, command: SchoolRecovery, ctx: CommandCo
 def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> RuleResult:
     """Start the epoch. All join tokens are revoked, because they point to machines that may be gone."""
     epoch = select_int(db, "SELECT max(epoch) FROM school_epochs") + 1
-    require(command.epoch == epoch, Outcome.EPOCH_OUT_OF_ORDER)
+    require(epoch <= command.epoch <= epoch + MAX_SKIPPED_EPOCHS, Outcome.EPOCH_OUT_OF_ORDER)
     info = command.info
     is_new = command.machine == next_principal_id(db)
     if is_new:

@@ -102,7 +102,6 @@ SIGNED_OUT_TOPICS = {
     "welcome": "tutorial.md#2-create-the-school",
     "welcome.create": "guides/administrator.md#create-the-school",
     "welcome.join": "guides/administrator.md#add-computers",
-    "welcome.restore": "guides/administrator.md#restore-from-a-backup",
     "sign_in": "guides/student.md#sign-in-for-the-first-time",
     "lock": "guides/student.md#lock-the-app-or-sign-out",
 }
@@ -147,6 +146,7 @@ DIALOG_TOPICS = {
     "hand_over": "guides/administrator.md#hand-over-courses",
     "year_archive": "guides/administrator.md#archive-a-years-files",
     "year_attach": "guides/administrator.md#attach-a-year-archive",
+    "repair": "guides/repair.md",
     "stick_backup": "guides/administrator.md#back-up-to-a-usb-stick",
     "models": "guides/administrator.md#set-up-the-tutor",
     "doctor": "guides/administrator.md#diagnose-a-problem",

@@ -1,4 +1,4 @@
-"""Dialogs of the Computers page: provisioning, renaming, the shutdown check and disaster recovery."""
+"""Dialogs of the Computers page: provisioning, renaming and the shutdown check."""
 
 from __future__ import annotations
 
@@ -6,19 +6,18 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QSpinBox, QWidget
+from PySide6.QtWidgets import QLineEdit, QSpinBox, QWidget
 
 from lms_desktop.client.files.secret_files import remember_secret_file
 from lms_desktop.client.formatting import format_full_date
 from lms_desktop.client.machines import machines as api
-from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, recover_school
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.school import limits
 from lms_desktop.school.machines.machines import TokenRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
@@ -259,55 +258,3 @@ def _format_remaining_uses(file: TokenRow) -> str:
         return _("Unlimited guest computers")
     remaining = file.uses - file.used
     return ngettext("{n} more computer", "{n} more computers", remaining).format(n=remaining)
-
-
-class DisasterRecoveryDialog(Dialog):
-    """Confirms disaster recovery: shows what would be lost and asks which machines remain members."""
-
-    def __init__(
-        self, parent: QWidget, context: PageContext, plan: RecoveryPlan, on_done: Callable[[], None]
-    ) -> None:
-        super().__init__(
-            parent,
-            "restart",
-            _("Restore lost records")
-            if plan.holds_lost_entries
-            else _("Recover the school from this computer"),
-            _("&Restore records") if plan.holds_lost_entries else _("&Recover school"),
-            context.messages,
-        )
-        self._session = context.session
-        self._plan = plan
-        self._on_done = on_done
-        self.add(
-            Banner(plan.warning, "danger"), *(label(text, wrap=True) for text in plan.describe_consequences())
-        )
-        self.boxes: list[tuple[int, QCheckBox]] = []
-        if plan.machines:
-            self.add(label(_("Select the computers to keep. The rest will be removed:"), "section"))
-        for number, name in plan.machines:
-            box = named(QCheckBox(escape_mnemonics(name)), f"restart.keep.{number}", name)
-            box.setChecked(True)
-            self.boxes.append((number, box))
-            self.add(box)
-        self.name = named(QLineEdit(), "restart.name", _("School name"))
-        prompt = _("Type the school's &name to confirm: {school}")
-        self.add(form_field(prompt.format(school=escape_mnemonics(context.session.school)), self.name))
-        self.submit_button.setEnabled(False)
-        self.name.textChanged.connect(self._on_typed)
-        self.submit_button.clicked.disconnect()
-        self.submit_button.clicked.connect(self._on_confirm)
-
-    def _on_typed(self, text: str) -> None:
-        self.submit_button.setEnabled(text.strip() == self._session.school)
-
-    def _on_confirm(self) -> None:
-        self.tasks.start(self._recover(), busy=self.submit_button, on_error=self.show_error)
-
-    async def _recover(self) -> None:
-        retire = tuple(number for number, box in self.boxes if not box.isChecked())
-        typed = self.name.text()
-        await recover_school(self._session, plan=self._plan, typed_name=typed, retire=retire)
-        self.messages.success(_("The school has been recovered from this computer."))
-        self._on_done()
-        self.accept()

@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
-from lms_desktop.client.machines.disaster_recovery import plan_recovery
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
@@ -21,12 +20,12 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.machines.language_models import ModelsDialog
 from lms_desktop.views.machines.machine_dialogs import (
-    DisasterRecoveryDialog,
     LabShutdownDialog,
     ProvisioningDialog,
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.repair import RepairDialog
 from lms_desktop.views.machines.year_space import YearSpacePanel
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -38,7 +37,6 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     menu_button,
-    relabel,
     set_visible,
     vbox,
 )
@@ -106,7 +104,7 @@ def _format_divergence(overview: api.MachinesOverview) -> str:
         return ""
     return _(
         "The records on {names} differ from the other computers. Do not delete the data folder. "
-        "Sign in there as an administrator and rebuild the records from this page."
+        "Choose Repair the school on that computer."
     ).format(names=", ".join(names))
 
 
@@ -193,23 +191,16 @@ class MachinesPage(Page):
             on_click=lambda: self.tasks.start(self._keep_storage(), busy=self._keep_storage_button),
         )
         self._storage_notice = Banner("", "accent", self._keep_storage_button)
-        self._recover_button = button(
-            _("Recover sc&hool ..."), "machines.restart", icon_name="alert", on_click=self._confirm_recovery
+        self._repair_button = button(
+            _("Repair the sc&hool ..."), "machines.repair", icon_name="alert", on_click=self._open_repair
         )
-        self._rebuild = button(
-            _("Re&build this computer's records ..."),
-            "machines.rebuild",
-            icon_name="alert",
-            on_click=self._confirm_rebuild,
-        )
-        self._recover_button.hide()
-        self._rebuild.hide()
+        self._repair_button.hide()
         return (
             self._alarm,
             self._storage_warning,
             self.space.forecast,
             self._divergence,
-            hbox(self._rebuild, self._recover_button, None),
+            hbox(self._repair_button, None),
             self._clock,
             self._tutor,
             self._stopped,
@@ -372,15 +363,7 @@ class MachinesPage(Page):
         )
 
     def _show_repair_buttons(self, status: NodeStatus) -> None:
-        holds_lost_entries = status.majority_rollback is not None and status.majority_rollback.is_local
-        relabel(
-            self._recover_button,
-            _("Restore &lost records ...") if holds_lost_entries else _("Recover sc&hool ..."),
-        )
-        self._recover_button.setVisible(
-            (holds_lost_entries or not status.quorum) and not status.is_cut_off and self._is_administrator
-        )
-        self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
+        self._repair_button.setVisible(self._is_administrator and status.may_need_repair)
 
     def _show_warnings(self, overview: api.MachinesOverview) -> None:
         others = [machine for machine in overview.machines if not machine.is_local]
@@ -538,33 +521,11 @@ class MachinesPage(Page):
             work,
         )
 
-    def _confirm_recovery(self) -> None:
-        self.tasks.start(self._show_recovery_plan(), busy=self._recover_button)
-
-    async def _show_recovery_plan(self) -> None:
-        DisasterRecoveryDialog(self, self.context, await plan_recovery(self.session), self.refresh).open()
-
-    def _confirm_rebuild(self) -> None:
-        async def work() -> None:
-            await api.rebuild_ledger(self.session)
-            self.messages.info(_("Downloading the school's records again."))
-
-        confirm(
-            self,
-            "machines.rebuild_ask",
-            ConfirmPrompt(
-                _("Rebuild this computer's records?"),
-                _(
-                    "This downloads all records again from the other computers and takes a few minutes. "
-                    "Most storage computers must be on. The current data and any evidence files are set "
-                    "aside, pending submissions still sync, and other computers are not affected."
-                ),
-                _("&Rebuild"),
-                danger=True,
-            ),
-            self.messages,
-            work,
-        )
+    def _open_repair(self) -> None:
+        dialog = RepairDialog(self, self.session.link, self.messages)
+        dialog.username.setText(self.session.person.username)
+        dialog.accepted.connect(self.refresh)
+        dialog.open()
 
     def _confirm_upgrade(self) -> None:
         async def work() -> None:

@@ -127,6 +127,7 @@ class AppWindow(QWidget):
         self.sign_in_view.invitation_entered.connect(self._use_invitation)
         self.sign_in_view.passphrase_forgotten.connect(self._offer_reset)
         self.sign_in_view.recovery_kit_chosen.connect(self.appoint_administrator)
+        self.sign_in_view.repair_chosen.connect(self.repair_school)
         self.sign_in_view.language_chosen.connect(self.choose_language)
         self.sign_in_view.back_to_locked.connect(lambda: self._show_lock_screen())
         self.shutdown_guard.status_changed.connect(self.sign_in_view.show_node_status)
@@ -266,7 +267,9 @@ class AppWindow(QWidget):
     def _show_joining(self, reason: str) -> None:
         """Show that a provisioned machine is joining automatically, and why it is delayed if it is."""
         message = reason or _("Downloading school data. You can sign in when this has finished.")
-        self._show_progress("window.joining", _("Joining the school network ..."), message)
+        self._show_progress(
+            "window.joining", _("Joining the school network ..."), message, offers_repair=True
+        )
 
     def on_node_updating(self, message: str) -> None:
         """Show how far the node has updated its data, until it responds."""
@@ -274,12 +277,17 @@ class AppWindow(QWidget):
         if not self.tasks.is_running("stage"):
             self.tasks.start(self._wait_for_stage(), key="stage")
 
-    def _show_progress(self, name: str, title: str, message: str) -> None:
+    def _show_progress(self, name: str, title: str, message: str, *, offers_repair: bool = False) -> None:
         view = self._stack.currentWidget()
         if isinstance(view, EmptyState) and view.objectName() == name:
             view.message.setText(message)
         else:
-            self.show_view(named(EmptyState("clock", title, message), name, message))
+            action = None
+            if offers_repair:
+                action = button(
+                    _("Repair the school"), "window.repair", kind="link", on_click=self.repair_school
+                )
+            self.show_view(named(EmptyState("clock", title, message, action), name, message))
 
     def set_school_name(self, school: str) -> None:
         """Show the school's name on the sign-in form and in the window title."""
@@ -484,12 +492,21 @@ class AppWindow(QWidget):
         view.continue_button.setEnabled(False)
         self.run_for_view(work, view)
 
-    def appoint_administrator(self, recovery_key: str = "") -> None:
+    def repair_school(self) -> None:
+        """Open Repair the school, which needs nobody to be signed in."""
+        from lms_desktop.views.machines.repair import RepairDialog
+
+        if self.link is not None:
+            dialog = RepairDialog(self, self.link, self.messages)
+            dialog.accepted.connect(lambda: self.tasks.start(self._wait_for_stage(), key="stage"))
+            dialog.open()
+
+    def appoint_administrator(self) -> None:
         """Let the holder of the recovery kit create an administrator's account and sign in with it."""
         from lms_desktop.views.signin.appointment import AppointmentDialog
 
         if self.link is not None:
-            AppointmentDialog(self, self.link, self.messages, self._show_appointment, recovery_key).open()
+            AppointmentDialog(self, self.link, self.messages, self._show_appointment).open()
 
     def _show_appointment(self, appointment: Appointment) -> None:
         async def publish() -> None:

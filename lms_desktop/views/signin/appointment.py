@@ -25,13 +25,11 @@ class AppointmentDialog(Dialog):
         link: Link,
         messages: Notifier,
         on_prepared: Callable[[Appointment], None],
-        recovery_key: str = "",
     ) -> None:
         super().__init__(parent, "appoint", _("Appoint an administrator"), _("&Continue"), messages)
         self._link = link
         self._on_prepared = on_prepared
         self._key = RecoveryKeyEdit("appoint.key")
-        self._key.setText(recovery_key)
         self._name = line_edit("appoint.name", _("Your name"), "", limits.MAX_NAME_LENGTH)
         self._username = line_edit("appoint.username", _("New username"), "", limits.MAX_USERNAME_LENGTH)
         text = _(
@@ -50,7 +48,6 @@ class AppointmentDialog(Dialog):
             form_field(_("New &username"), self._username),
             label(next_step, "muted", wrap=True),
         )
-        key_field.setVisible(not recovery_key)
         self.on_submit = self._prepare
         self._close_when_abandoned()
 

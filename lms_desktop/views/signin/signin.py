@@ -127,6 +127,7 @@ class SignInView(QWidget):
     invitation_entered = Signal(str)
     passphrase_forgotten = Signal(str)
     recovery_kit_chosen = Signal()
+    repair_chosen = Signal()
     back_to_locked = Signal()
     school_account_chosen = Signal()
     language_chosen = Signal(str)
@@ -195,6 +196,9 @@ class SignInView(QWidget):
             kind="link",
             on_click=self.recovery_kit_chosen.emit,
         )
+        repair = button(
+            _("Repair the school"), "signin.repair", kind="link", on_click=self.repair_chosen.emit
+        )
         self._locked = button(
             "", "signin.back_to_locked", kind="link", icon_name="lock", on_click=self.back_to_locked.emit
         )
@@ -233,7 +237,11 @@ class SignInView(QWidget):
             4,
             self.school_account,
             self._forms,
-            hbox(None, self._locked, self._language, help_link(self, "signin.help"), None),
+            vbox(
+                hbox(None, self._locked, self._language, help_link(self, "signin.help"), None),
+                hbox(None, repair, None),
+                gap=0,
+            ),
             self.problem,
             self.connection_warning,
             gap=12,

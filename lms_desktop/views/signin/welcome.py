@@ -12,7 +12,6 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.roster.matching import username_stem
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
-from lms_desktop.views.signin.restore import RestoreView
 from lms_desktop.views.signin.signin import CentredPage
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -25,7 +24,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link, secret_field
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link
 from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
@@ -37,9 +36,10 @@ DEMO_COOLDOWN_MS = 20_000  # long enough for the demo window to open
 
 
 class WelcomeView(QWidget):
-    """The first-run wizard: a menu and pages for creating, joining and restoring a school."""
+    """The first-run wizard: a menu and pages for creating and joining a school."""
 
     create_requested = Signal(str, str, str, str, str)  # school, zone, locale, name, username
+    repair_chosen = Signal()
     join_requested = Signal(object)  # path of the provisioning file
     language_chosen = Signal(str)
 
@@ -49,16 +49,13 @@ class WelcomeView(QWidget):
         self._pages.addWidget(CentredPage(self._build_menu_page(machine), width=560))
         self._pages.addWidget(CentredPage(self._build_create_page(), width=520))
         self._pages.addWidget(CentredPage(self._build_join_page(machine), width=520))
-        self.restore_view = RestoreView(secret_field("restore.passphrase", _("Administrator passphrase")))
-        self.restore_view.back_requested.connect(self.show_menu)
-        self._pages.addWidget(CentredPage(self.restore_view, width=560))
         self.setLayout(vbox(self._pages))
-        shortcut(self, "Esc", self._leave_page)
+        shortcut(self, "Esc", self.show_menu)
 
     @property
     def help_key(self) -> str:
         """The current page's key in `SIGNED_OUT_TOPICS`."""
-        return ("welcome", "welcome.create", "welcome.join", "welcome.restore")[self._pages.currentIndex()]
+        return ("welcome", "welcome.create", "welcome.join")[self._pages.currentIndex()]
 
     def _build_menu_page(self, machine: str) -> QWidget:
         def tile(name: str, icon_name: str, title: str, text: str, on_click: Callable[[], None]) -> RowButton:
@@ -105,11 +102,11 @@ class WelcomeView(QWidget):
                 lambda: self.show_page(2),
             ),
             tile(
-                "welcome.restore",
+                "welcome.repair",
                 "shield",
-                _("Restore from a backup"),
-                _("Recover a school after data loss. Requires a backup and the recovery kit."),
-                lambda: self.show_page(3),
+                _("Repair the school"),
+                _("Restore a school from its backups and any computers that are left."),
+                self.repair_chosen.emit,
             ),
             self._demo,
             hbox(
@@ -215,22 +212,16 @@ class WelcomeView(QWidget):
         self._demo_banner.set_message("")
         self._demo.setEnabled(True)
 
-    def _leave_page(self) -> None:
-        if self._pages.currentIndex() == 3:
-            self.restore_view.stop_or_go_back()
-        else:
-            self.show_menu()
-
     def show_menu(self) -> None:
         """Return to the first page."""
         self.show_page(0)
 
     def show_page(self, page: int) -> None:
-        """Switch to the menu (0), create (1), join (2) or restore (3) page."""
+        """Switch to the menu (0), create (1) or join (2) page."""
         self._pages.setCurrentIndex(page)
         self.create_problem.set_message("")
         self.join_problem.set_message("")
-        first = {1: self.school, 2: self.drop.choose, 3: self.restore_view.choose}.get(page)
+        first = {1: self.school, 2: self.drop.choose}.get(page)
         if first is not None:
             first.setFocus()
 
@@ -287,9 +278,6 @@ class WelcomeView(QWidget):
         """Show an error on the current page and re-enable it, keeping its input."""
         message = describe_error(error)
         text = f"{message.text} {message.hint}".strip()
-        if self._pages.currentIndex() == 3:
-            self.restore_view.show_error(text)
-            return
         self.create_button.setEnabled(True)
         self.drop.setEnabled(True)
         self._join_state.setText("")

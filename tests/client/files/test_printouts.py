@@ -52,7 +52,7 @@ def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
     (page,) = _pages(tmp_path, asyncio.run(printouts.render_recovery_kit(kit)))
     assert all(line in page for line in code.splitlines())
     assert "Lycée" in page
-    assert "Restore from a backup" in " ".join(page.split())
+    assert "Repair the school" in " ".join(page.split())
 
 
 def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> None:

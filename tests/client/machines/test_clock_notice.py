@@ -3,6 +3,7 @@
 import asyncio
 import time
 from pathlib import Path
+from unittest.mock import patch
 
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice
@@ -47,3 +48,8 @@ def test_notice_reports_clock_ahead_and_its_correction(tmp_path: Path) -> None:
         assert "was corrected" in notice.message
         findings = run_checks(machine.data)
         assert [finding.state for finding in findings if finding.area == "time"] == [Health.NOTE]
+
+
+def test_computer_that_starts_in_2009_is_told_that_its_date_is_wrong(tmp_path: Path) -> None:
+    with process_cluster(tmp_path, "A") as cluster, patch("time.time", lambda: 1_240_000_000):
+        assert "This computer's date is wrong" in clock_notice(cluster.machines[0]).text

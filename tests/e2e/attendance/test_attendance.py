@@ -27,7 +27,6 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.dashboard import load_instructor_overview
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import parse_exported_csv
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people.people import list_accounts, reinvite
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
@@ -42,7 +41,7 @@ from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.attendance import enrol_class, mark_lesson
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.staff import add_co_teacher
@@ -259,7 +258,6 @@ async def test_marks_survive_a_restore(classroom: Classroom, tmp_path: Path) -> 
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         await wait_for_voters((machine,))
         teacher = await sign_in(classroom.school, classroom.instructor.person.username, machine)

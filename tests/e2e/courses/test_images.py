@@ -14,7 +14,6 @@ from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.machines import restore
 from lms_desktop.client.people import people
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.images import list_image_uploads
@@ -22,7 +21,7 @@ from lms_desktop.school.courses.materials import Material, current_file_sizes
 from lms_desktop.text.markdown import read_image_url
 from tests.e2e.lab import Classroom, has_blob
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.disk_scan import find_secrets, samples
 from tests.support.images import png
 from tests.support.polling import eventually
@@ -89,13 +88,12 @@ def test_unpublished_image_is_restored_from_a_backup(classroom: Classroom, tmp_p
 
     async def restore_and_read(backup: Path, url: str) -> bytes:
         await machine.restart()
-        await restore.restore_school(
+        await restore_school(
             machine.link,
             backup=backup,
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         omar = await signin.sign_in(
             machine.link,

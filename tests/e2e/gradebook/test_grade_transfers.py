@@ -19,7 +19,6 @@ from lms_desktop.client.grading.grade_release import preview_release, release_gr
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import timing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -36,7 +35,7 @@ from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.exams import open_exam
 from tests.support.gradebook import add_column, paste, percents, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
@@ -348,7 +347,6 @@ def test_open_offer_of_an_archived_course_survives_a_restore(classroom: Classroo
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         await wait_for_voters((machine,))
         ines = await sign_in(classroom.school, "ines", machine)

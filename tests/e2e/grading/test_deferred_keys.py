@@ -18,7 +18,6 @@ from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.grading.rewrap_requests import request_rewraps
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -33,7 +32,7 @@ from lms_desktop.school.years import CourseScope
 from tests.e2e.lab import Classroom, read_single_file, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.orphans import abandoned_history, grading_row
 from tests.support.polling import eventually
@@ -164,7 +163,6 @@ async def test_she_can_first_sign_in_after_a_backup_is_restored(
             recovery_key=read_recovery_key(school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         student = await school.first_sign_in(node, zuri.invitation)
         await Rewrapper(await sign_in(school, "omar", node)).run()

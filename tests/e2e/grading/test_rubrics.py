@@ -23,7 +23,6 @@ from lms_desktop.client.grading.grading_list import GradingRow, load_grading_lis
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
@@ -37,7 +36,7 @@ from lms_desktop.school.grading.grades import list_grades_by_id
 from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
@@ -284,7 +283,6 @@ def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroo
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=passphrases["ines"],
-            on_progress=lambda done, total: None,
         )
         mia = await sign_in(
             machine.link, username="mia", passphrase=passphrases["mia"], user_data=machine.user_data

@@ -8,7 +8,6 @@ import pytest
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.home_access.devices import load_devices, open_device_session, revoke_device
 from lms_desktop.client.home_access.pairing import claim_pairing, offer_pairing, withdraw_pairing
-from lms_desktop.client.machines import restore
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -21,7 +20,7 @@ from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from tests.e2e.home_access.devices import claim, enable_access
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.disk_scan import find_secrets
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -134,13 +133,12 @@ def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
         await eventually(is_purged)
         await back_up(admin, share)
         await machine.restart()
-        await restore.restore_school(
+        await restore_school(
             machine.link,
             backup=next(share.glob("*/*.list")),
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=next(row.passphrase for row in classroom.school.people if row.username == "ines"),
-            on_progress=lambda done, total: None,
         )
         assert not await machine.link.query(get_grant, lost.public)
         (grant,) = await machine.link.query(get_grant, kept.public)

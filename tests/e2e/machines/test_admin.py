@@ -10,7 +10,7 @@ from lms_desktop.client import signin
 from lms_desktop.client.machines import setup
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.demo.nodes import create_demo_nodes
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.school import SCHOOL, DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.shell import admin
 
@@ -43,10 +43,10 @@ def test_backup_check_and_restore_from_the_command_line(tmp_path: Path) -> None:
     assert "1 people, 0 courses" in admin("list", str(share))
     assert "is intact" in admin("check", str(share), "--open", stdin=key + "\n")
 
-    secrets = "\n".join((key, "ines", passphrase, ""))
+    secrets = "\n".join((key, "ines", passphrase, SCHOOL, ""))
     mistyped = secrets.replace("ines", "nobody")
-    assert "username" in admin("restore", str(share), "--data", str(new.data), stdin=mistyped, status=1)
-    assert "(epoch 2)" in admin("restore", str(share), "--data", str(new.data), stdin=secrets)
+    assert "username" in admin("repair", str(share), "--data", str(new.data), stdin=mistyped, status=1)
+    assert "has been repaired" in admin("repair", str(share), "--data", str(new.data), stdin=secrets)
 
     async def run() -> None:
         new.start()
@@ -72,8 +72,8 @@ def test_restore_and_appoint_with_the_kit_alone(tmp_path: Path) -> None:
         school.close()
     key = read_recovery_key(school.folder / "recovery-kit.pdf")
 
-    output = admin("restore", str(share), "--kit-only", "--data", str(new.data), stdin=f"{key}\n")
-    assert "Restoring undoes" in output
+    output = admin("repair", str(share), "--data", str(new.data), stdin=f"{key}\n\n{SCHOOL}\n")
+    assert "erasures are undone" in output
     output = admin("appoint", "--data", str(new.data), stdin=f"{key}\nNia\nnia\n")
     passphrase = output.split("Your passphrase: ")[1].splitlines()[0]
 

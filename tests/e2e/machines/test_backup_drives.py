@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.backup import folder as folders
+from lms_desktop.backup.folder import latest_backup, read_index
 from lms_desktop.client.errors import InvalidFileError, NodeRequestError
 from lms_desktop.client.machines import backup
+from lms_desktop.client.machines.backup import summarize_contents
 from lms_desktop.client.machines.stick_backup import back_up_to_stick
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -39,7 +41,11 @@ def restore_from(classroom: Classroom, drive: Path, folder: Path) -> BackupConte
     key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
     with contextlib.closing(node):
         asyncio.run(node.restart())
-        return asyncio.run(restore_latest(node, drive, key, classroom.passphrase("ines"))).contents
+        summary = asyncio.run(restore_latest(node, drive, key, classroom.passphrase("ines")))
+    header = read_index(latest_backup(drive)).header
+    assert summary.plan.history.head == header.head
+    assert not summary.missing_files
+    return summarize_contents(header)
 
 
 def test_only_staff_back_up_and_only_to_another_drive(

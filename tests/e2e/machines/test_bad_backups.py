@@ -13,20 +13,20 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.format import BackupIndex, BackupPart, PartKind
 from lms_desktop.client import signin
-from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, NodeRequestError
-from lms_desktop.client.machines import restore, setup
+from lms_desktop.client.errors import ClientError, InvalidFileError
+from lms_desktop.client.machines import setup
+from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.people.people import add_person
-from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.protocol.local import JoinSchool, RestoreEntries, StartRestore
+from lms_desktop.node.machine.identity import KEY_FILE, start_boot
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.templates import Template, Templates
 
 UNKNOWN_SIGNER = SigningKey(bytes([8]) * 32)
@@ -38,6 +38,7 @@ async def _bootstrap_and_back_up(school: DemoSchool) -> str:
     await add_person(admin, person=INSTRUCTOR)
     (school.folder / "share").mkdir()
     await back_up(admin, school.folder / "share")
+    shutil.copy(school.nodes[0].data / KEY_FILE, school.folder / "share")  # for `change_rules`
     return read_recovery_key(school.folder / "recovery-kit.pdf")
 
 
@@ -50,15 +51,14 @@ class Backup:
     passphrase: str
     machine: DemoNode
 
-    def restore_from(self, share: Path, key: str | None = None) -> restore.RestoreResult:
-        async def run() -> restore.RestoreResult:
-            return await restore.restore_school(
+    def restore_from(self, share: Path, key: str | None = None) -> RepairSummary:
+        async def run() -> RepairSummary:
+            return await restore_school(
                 self.machine.link,
                 backup=list_path(share),
                 recovery_key=key or self.key,
                 username="ines",
                 passphrase=self.passphrase,
-                on_progress=lambda done, total: None,
             )
 
         return asyncio.run(run())
@@ -128,8 +128,8 @@ def rewrite(
 def change_rules(share: Path, _key: RecoveryKey) -> None:
     path = list_path(share)
     backup = folders.read_index(path)
-    header = replace(backup.header, digest=bytes(32), program="7.1.0", machine_public=UNKNOWN_SIGNER.public)
-    path.write_bytes(layout.encode_index(header, backup.parts, UNKNOWN_SIGNER))
+    header = replace(backup.header, digest=bytes(32), program="7.1.0")
+    path.write_bytes(layout.encode_index(header, backup.parts, start_boot(share).signing))
 
 
 def sign_with_unknown_key(share: Path, key: RecoveryKey) -> None:
@@ -168,12 +168,12 @@ def drop_first_entry(share: Path, key: RecoveryKey) -> None:
         (truncate_list, InvalidFileError, "damaged"),
         (bump_format_version, InvalidFileError, "newer"),
         (change_rules, InvalidFileError, "version 7.1.0"),
-        (flip_bit, InvalidFileError, "Part of the backup"),
-        (delete_part, InvalidFileError, "missing"),
-        (sign_with_unknown_key, InvalidFileError, "not made by one of the school's computers"),
-        (alter_last_entry, InvalidFileError, "do not match its index"),
-        (drop_last_entry, InvalidFileError, "do not match its index"),
-        (drop_first_entry, NodeRequestError, "Entry 1 is missing"),
+        (flip_bit, InvalidFileError, "records are damaged"),
+        (delete_part, InvalidFileError, "records are damaged"),
+        (sign_with_unknown_key, InvalidFileError, "No complete, signed copy"),
+        (alter_last_entry, InvalidFileError, "records are damaged"),
+        (drop_last_entry, InvalidFileError, "records are damaged"),
+        (drop_first_entry, InvalidFileError, "records are damaged"),
     ],
 )
 def test_invalid_backup_is_rejected(
@@ -189,41 +189,15 @@ def test_invalid_backup_is_rejected(
     with pytest.raises(error, match=message):
         valid_backup.restore_from(share)
     assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
-    assert valid_backup.restore_from(valid_backup.share).epoch == 2, (
+    assert valid_backup.restore_from(valid_backup.share).plan.epoch == 2, (
         "the failed attempt does not block the next one"
     )
 
 
 def test_recovery_key_of_another_school_is_rejected(valid_backup: Backup) -> None:
-    with pytest.raises(InvalidInputError, match="different school"):
+    with pytest.raises(InvalidFileError, match="different school"):
         valid_backup.restore_from(valid_backup.share, RecoveryKey.generate().text)
     assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
-
-
-def test_restore_can_be_retried_after_a_node_crash(
-    valid_backup: Backup,
-) -> None:
-    backup = folders.read_index(list_path(valid_backup.share))
-    school, key = list_path(valid_backup.share).parent, RecoveryKey.parse(valid_backup.key).encryption
-
-    async def crash_during_restore() -> None:
-        link = valid_backup.machine.link
-        await link.call(StartRestore())
-        for part in backup.parts:
-            if part.kind is PartKind.ENTRIES:
-                content = folders.read_decrypted_part(school, backup.header, part, key)
-                reached = await link.call(RestoreEntries(content))
-                assert await link.call(RestoreEntries(content)) == reached, "requests must be idempotent"
-        file = Provisioning(bytes(32), (Seed("127.0.0.1", 1, 2, bytes(32)),), bytes(32))
-        with pytest.raises(NodeRequestError, match="being restored"):
-            await link.call(JoinSchool(file.to_json()))
-        valid_backup.machine.kill()
-        await valid_backup.machine.restart()
-
-    asyncio.run(crash_during_restore())
-    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
-    assert valid_backup.restore_from(valid_backup.share).epoch == 2
-    assert stage(valid_backup.machine) is SetupStage.READY
 
 
 def test_restored_school_can_be_backed_up_and_restored_again(valid_backup: Backup, tmp_path: Path) -> None:
@@ -247,7 +221,7 @@ def test_restored_school_can_be_backed_up_and_restored_again(valid_backup: Backu
     asyncio.run(run())
     valid_backup.machine = third
     try:
-        assert valid_backup.restore_from(share).epoch == 3
+        assert valid_backup.restore_from(share).plan.epoch == 3
         assert stage(third) is SetupStage.READY
     finally:
         third.close()

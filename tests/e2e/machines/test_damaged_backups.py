@@ -31,6 +31,9 @@ from tests.support.polling import eventually
 def answer_prompts(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
     key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
     monkeypatch.setattr("getpass.getpass", lambda _prompt: key)
+    monkeypatch.setattr(
+        "builtins.input", lambda prompt: classroom.admin.school if "confirm" in prompt else ""
+    )
 
 
 @pytest.fixture
@@ -101,8 +104,8 @@ def test_damaged_log_does_not_replace_the_last_good_backup(
     assert "verified" not in output
     assert last_backup.load(only.data) == last_good
 
-    assert run_admin(new, "restore", stick, "--kit-only") == 0
-    assert "The latest backup is damaged" in capsys.readouterr().out
+    assert run_admin(new, "repair", stick, "--offline") == 0
+    assert "will be missing" not in capsys.readouterr().out, "the good backup has the damaged entry"
     assert all(has_blob(new, manifest) for manifest in submitted)
 
 
@@ -120,7 +123,7 @@ def test_intact_log_is_restored_although_the_state_was_damaged(
         db.create_function("flip", 1, flip_bit)
         db.execute("UPDATE ledger_state SET digest = flip(digest)")
     assert run_admin(only, "backup", stick, "--keep", 1) == 0
-    assert run_admin(new, "restore", stick, "--kit-only") == 0
+    assert run_admin(new, "repair", stick, "--offline") == 0
     assert "may differ" in capsys.readouterr().out
     assert all(has_blob(new, manifest) for manifest in submitted)
 
@@ -135,9 +138,9 @@ def test_unreadable_latest_backup_is_not_passed_over_in_silence(
     assert run_admin(new, "check", stick) == 0
     good.with_name("backup-29990101T000000Z-00000000.list").write_bytes(damaged)
     assert run_admin(new, "check", stick) == 1
-    assert run_admin(new, "restore", stick, "--kit-only") == 0
+    assert run_admin(new, "repair", stick, "--offline") == 0
     output = capsys.readouterr().out
-    assert "The latest backup is damaged" in output
+    assert "backup-29990101T000000Z-00000000.list: The backup index is damaged" in output
     assert "may differ" not in output
 
 
@@ -152,7 +155,7 @@ def test_only_computer_with_a_damaged_log_advises_a_restore(classroom: Classroom
 
     asyncio.run(eventually(is_reported))
     status = asyncio.run(only.status())
-    assert not status.needs_rebuild
+    assert status.may_need_repair
     assert "rebuild" not in status.alarm_text
     assert "restore" in status.alarm_text
     assert "stopped syncing" in status.offline_message
@@ -182,7 +185,7 @@ def test_damaged_part_costs_only_one_file_which_is_named(
     part = last_part(stick, kind)
     (part.parents[2] / "copies" / part.name).unlink(missing_ok=True)
     part.write_bytes(flip_bit(part.read_bytes()))
-    assert run_admin(new, "restore", stick, "--kit-only") == 0
+    assert run_admin(new, "repair", stick, "--offline") == 0
     assert re.findall(r"Testing / Work \d+ / (.*)", capsys.readouterr().out) == ["Yusuf Demir"]
     assert has_blob(new, submitted[0])
     for username, statuses in (("mia", []), ("yusuf", ["Files missing"])):
@@ -207,7 +210,7 @@ def test_restore_skips_a_bad_sector_but_stops_if_the_stick_is_unusable(
             return real_open(path, *args, **kwargs)
 
         monkeypatch.setattr(Path, "open", failing_open)
-        return run_admin(new, "restore", stick, "--kit-only")
+        return run_admin(new, "repair", stick, "--offline")
 
     assert restore_with_error(errno.EIO, is_unplugged=True) == 1
     assert restore_with_error(errno.EACCES) == 1

@@ -18,7 +18,8 @@ from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.backup.source import LedgerSource
-from lms_desktop.protocol.local import GetRecoveryPreview, ItemState
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.repair import StartRepair
 from lms_desktop.school.tutor.tutor import list_author_exchanges, list_conversation_exchanges
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, sign_in, submit_file
@@ -81,7 +82,7 @@ def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> No
         assert "could not be downloaded" in offline.error
         assert local.question == "What is a square?"
         with pytest.raises(NodeRequestError, match="guest computer"):
-            await guest.link.call(GetRecoveryPreview(classroom.admin.person.number))
+            await guest.link.call(StartRepair(bytes(32), classroom.admin.cluster_id))
 
     with closing(school), closing(guest):
         asyncio.run(run())

@@ -101,7 +101,7 @@ def test_machine_from_an_earlier_epoch_raises_an_alarm_and_can_rejoin(tmp_path: 
         await wait_for_voters((d,))
 
         async def reports_restore() -> bool:
-            return "was restored from a backup" in (await a.status()).alarm_text
+            return "may have newer records" in (await a.status()).alarm_text
 
         await eventually(reports_restore)
         assert (await a.status()).applied >= old.applied, "its data must be preserved"
@@ -203,9 +203,7 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         )
 
         restored = await restore_latest(d, share, key, passphrases["ines"])
-        assert (restored.epoch, restored.contents.submissions) == (2, 2)
-        with pytest.raises(NodeRequestError, match="already belongs to a school"):
-            await restore_latest(d, share, key, passphrases["ines"])
+        assert (restored.plan.epoch, restored.plan.history.submissions) == (2, 2)
         await wait_for_voters((d,))
 
         for assignment, (file, saved) in submissions.items():

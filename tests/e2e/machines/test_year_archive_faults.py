@@ -12,7 +12,8 @@ from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import ClientError, InvalidFileError
 from lms_desktop.client.files.blobs import fetch_blob, get_manifest
 from lms_desktop.client.grading.returned_files import return_files
-from lms_desktop.client.machines import disaster_recovery, machines, setup
+from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.machines.year_archives import (
     attach_year_files,
     free_year_files,
@@ -31,7 +32,7 @@ from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, read_work, teach_and_finish, wait_until_freed
-from tests.support.backups import back_up
+from tests.support.backups import back_up, repair_school
 from tests.support.drives import mounted_fat, needs_fat
 from tests.support.orphans import grading_row, session_at, wait_for_lost_changes
 from tests.support.polling import eventually, until
@@ -212,10 +213,11 @@ def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Classroom, 
             shutil.rmtree(node.data / "blobs")
 
         await b.restart()
-        admin = await session_at(school, b, lab.admin.person.username)
-        plan = await disaster_recovery.plan_recovery(admin)
-        await disaster_recovery.recover_school(admin, plan=plan, typed_name=admin.school)
-        await asyncio.gather(a.restart(), c.restart())
+        keys = RepairKeys("", "ines", lab.passphrase("ines"))
+        await repair_school(b.link, keys)
+        for node in (a, c):
+            await node.restart()
+            await repair_school(node.link, keys, choose=lambda history: history.epoch == 2)
         lost = await wait_for_lost_changes(lab.instructor, 2)
         await wait_for_lost_changes(await session_at(school, c), 2)
         admin = await session_at(school, c, lab.admin.person.username)

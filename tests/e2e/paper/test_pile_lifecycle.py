@@ -18,7 +18,6 @@ from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, 
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.client.paper.scripts import load_script, read_page_image
@@ -44,7 +43,7 @@ from tests.e2e.paper.room import PaperRoom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.attendance import enrol_class
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.orphans import abandoned_history, grading_row
 from tests.support.piles import add_scans, print_copies, read_as
 from tests.support.polling import eventually
@@ -336,7 +335,6 @@ async def test_the_pile_and_scripts_survive_a_restore(room: PaperRoom, tmp_path:
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username=classroom.admin.person.username,
             passphrase=classroom.passphrase(classroom.admin.person.username),
-            on_progress=lambda done, total: None,
         )
         await wait_for_voters((machine,))
         teacher = await sign_in(classroom.school, room.teacher.person.username, machine)

@@ -7,12 +7,11 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import item_image
 from lms_desktop.client import signin
-from lms_desktop.client.machines import restore
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.quiz_items import ITEMS
 
 
@@ -25,13 +24,12 @@ def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom
 
     async def run(backup: Path) -> None:
         await machine.restart()
-        await restore.restore_school(
+        await restore_school(
             machine.link,
             backup=backup,
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=passphrases["ines"],
-            on_progress=lambda done, total: None,
         )
         omar = await signin.sign_in(
             machine.link, username="omar", passphrase=passphrases["omar"], user_data=machine.user_data

@@ -22,7 +22,6 @@ from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.grading import grade_csv
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people.people import reinvite
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.recovery.restorer import restore_changes
@@ -34,7 +33,7 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.wordlist import words_as_digits
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.exams import open_exam
 from tests.support.orphans import abandoned_history, grading_row, wait_for_lost_changes
 from tests.support.polling import eventually
@@ -117,7 +116,6 @@ def test_a_backup_keeps_the_locales_and_the_accepted_readings(classroom: Classro
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=arabic_digits(classroom.passphrase("ines")),
-            on_progress=lambda done, total: None,
         )
         omar = await signin.sign_in(
             machine.link,

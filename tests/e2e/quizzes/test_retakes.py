@@ -19,7 +19,6 @@ from lms_desktop.client.grading.grading_list import GradingRow, load_grading_lis
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
@@ -38,7 +37,7 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.exams import EXAM, open_exam
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
@@ -179,7 +178,6 @@ def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, t
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         await wait_for_voters((machine,))
         for name, expected in (("mia", (1, 5, True)), ("yusuf", (2, 7, False))):

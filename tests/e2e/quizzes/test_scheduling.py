@@ -27,7 +27,6 @@ from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.inbox import load_inbox
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -56,7 +55,7 @@ from lms_desktop.wire import encode
 from tests.e2e.lab import COURSE, DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.exams import EXAM
 from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
@@ -347,7 +346,6 @@ def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         omar = await sign_in(classroom.school, "omar", machine)
         (scheduled,) = await drafts.list_drafts(omar, course=bank.course)

@@ -127,7 +127,7 @@ async def test_a_computer_that_rejoins_a_restored_school_returns_later_work(
     share.mkdir()
 
     async def is_left_behind() -> bool:
-        return "was restored from a backup" in (await old.status()).alarm_text
+        return "may have newer records" in (await old.status()).alarm_text
 
     async def has_caught_up() -> bool:
         return (await old.status()).digest == (await new.status()).digest

@@ -13,8 +13,8 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.grading import comment_bank, returned_files
 from lms_desktop.client.grading.grade_revisions import load_grade_history
-from lms_desktop.client.grading.grading_list import open_submission
-from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
@@ -27,10 +27,12 @@ from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.messages.threads import list_posts, list_student_threads
+from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
+from tests.support.backups import repair_school
 from tests.support.images import png
 from tests.support.orphans import (
     ESSAY,
@@ -239,6 +241,8 @@ def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_i
             await asyncio.gather(*(machine.restart() for machine in school.nodes))
             await wait_for_voters(school.nodes)
             staff = await session_at(school, c)
+            await people.add_person(classroom.admin, person=people.NewPerson("bystander", "Bystander"))
+            (bystander,) = await a.link.query(list_keys_by_username, "bystander")
             await announcements.publish(staff, course=classroom.course, content=Announcement("Only on C", ""))
             await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))
             for machine in school.nodes:
@@ -249,6 +253,8 @@ def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_i
                 await machine.restart()
             await wait_for_voters((a, b))
             lost = await write_sample_changes(classroom)
+            (newcomer,) = await a.link.query(list_keys_by_username, STUDENTS[2].username)
+            assert newcomer.person == bystander.person, "both histories gave out the same ID"
             await c.restart()
 
             async def rollback_detected() -> bool:
@@ -258,17 +264,17 @@ def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_i
             await eventually(rollback_detected)
             waiting = Announcement("Never committed", "")
             assert (await announcements.publish(staff, course=classroom.course, content=waiting)).is_pending
-            admin = await session_at(school, c, school.people[0].username)
-            await disaster_recovery.recover_school(
-                admin, plan=await disaster_recovery.plan_recovery(admin), typed_name=admin.school
-            )
-            own = await wait_for_lost_changes(staff, ORPHANS + 1)
+            keys = RepairKeys("", "ines", classroom.passphrase("ines"))
+            await repair_school(c.link, keys, choose=lambda history: history.submissions == 0)
+            own = await wait_for_lost_changes(staff)
             await restore_question(school)
             assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
             await assert_restored(school, staff, lost)
             titles = {
                 row.content.title for row in await announcements.list_announcements(staff, classroom.course)
             }
+            rows = (await load_grading_list(staff, assignment=classroom.assignment)).rows
+            assert "Bystander" not in [row.name for row in rows], "the newcomer's place and grade went astray"
             assert titles == {"Only on C", "Never committed", "Trip"}
             await wait_for_lost_changes(classroom.instructor, len(MANUAL))
 

@@ -24,7 +24,6 @@ from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.records import read_blob, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.report_cards import checking, class_cards, issuing, signing
@@ -59,7 +58,7 @@ from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, play
 from tests.support.attendance import mark_lesson
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.gradebook import add_column, paste, release, set_scheme
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -473,7 +472,6 @@ def test_cards_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         await wait_for_voters((machine,))
         year.tom = await sign_in(classroom.school, "tom", machine)

@@ -10,7 +10,7 @@ from msgspec.structs import astuple, replace
 from lms_desktop.cli import verify
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem, PutManifest, Submit
@@ -28,6 +28,7 @@ from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment, sign_in, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.backups import repair_school
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -94,8 +95,7 @@ def test_waiting_work_keeps_its_time_through_disaster_recovery(lab: Classroom, t
             return (await admin.status()).quorum_shortfall is not None
 
         await eventually(is_stranded)
-        plan = await disaster_recovery.plan_recovery(admin)
-        await disaster_recovery.recover_school(admin, plan=plan, typed_name=admin.school)
+        await repair_school(admin.link, RepairKeys("", "ines", lab.passphrase("ines")))
         assert (await only_version(lab)).timestamp == arrival.time
 
     asyncio.run(run())

@@ -21,7 +21,7 @@ from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeReq
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.client.machines import machines, restore, setup
+from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -38,7 +38,7 @@ from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.support.accounts import reset
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.course_items import archive_assignment
 from tests.support.disk_scan import find_secrets
 from tests.support.exams import open_exam, write_essay
@@ -263,13 +263,12 @@ def test_work_for_an_unpublished_assignment_survives_a_restore_but_not_a_course_
         await back_up(classroom.admin, share)
         node = new_node("N")
         await node.restart()
-        await restore.restore_school(
+        await restore_school(
             node.link,
             backup=next(share.glob("*/*.list")),
             recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=classroom.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         staff = await sign_in(classroom.school, "omar", node)
         mia = await sign_in(classroom.school, "mia", node)

@@ -48,7 +48,6 @@ def test_clearing_an_alarm_lifts_its_restrictions() -> None:
     alarms.set(Alarm.VOTERS_SPLIT, machines="2, 3", index=9)
     assert [duty for duty in Capability if alarms.allows(duty)] == [
         Capability.REPORT_DIVERGENCE,
-        Capability.START_EPOCH,
     ]
     alarms.clear(Alarm.VOTERS_SPLIT)
     assert [duty for duty in Capability if not alarms.allows(duty)] == [Capability.LEAD]
@@ -63,7 +62,7 @@ def test_alarm_is_translated_by_the_receiver() -> None:
     try:
         set_language("fr")
         assert "à l’entrée 96" in alarm.message
-        assert "lms-desktop admin rebuild" in alarm.remedy
+        assert "lms-desktop admin repair" in alarm.remedy
     finally:
         set_language("en")
 
@@ -79,7 +78,7 @@ def test_rebuild_is_not_advised_after_a_majority_rollback(lost: bool) -> None:
     if lost:
         alarms.set(Alarm.MAJORITY_ROLLBACK, machine="C", index=19)
     status = NodeStatus("voter", None, 1, 9, 9, b"", b"", 0, False, tuple(alarms))
-    assert ("admin rebuild" in status.alarm_text) is not lost
+    assert ("admin repair" in status.alarm_text) is not lost
 
 
 def stalled_status(*alarms: Alarm) -> NodeStatus:

@@ -7,9 +7,8 @@ import pytest
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
 
 TRANSITIONS = {
-    MachineState.FRESH: "joining, restoring, member, guest, left behind",
-    MachineState.JOINING: "member, guest",
-    MachineState.RESTORING: "fresh, member",
+    MachineState.FRESH: "joining, member, guest, left behind, rebuilding",
+    MachineState.JOINING: "member, guest, rebuilding",
     MachineState.MEMBER: "left behind, removed, rebuilding",
     MachineState.GUEST: "left behind, rebuilding",
     MachineState.LEFT_BEHIND: "removed, rebuilding",

@@ -71,7 +71,7 @@ def test_setting_is_read_from_the_defaults_file(line: str, volume: Path | None, 
 
 @pytest.mark.parametrize(
     ("command", "arguments"),
-    [(node.main, []), (doctor.main, []), (admin.main, ["rebuild"]), (tutor.main, ["use", "extractive"])],
+    [(node.main, []), (doctor.main, []), (admin.main, ["repair"]), (tutor.main, ["use", "extractive"])],
 )
 def test_commands_report_a_missing_volume_and_write_nothing(
     command: Callable[..., int],

@@ -9,12 +9,10 @@ import pytest
 
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.outbox import epoch_migration
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.recovery import archive
-from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, run_pending_recovery
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
@@ -28,8 +26,6 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, PersonSetRole, Role
 from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
-from lms_desktop.trust.primitives import CurveKeys
-from tests.node.epochs import INCARNATION, MACHINE, recovery_command
 from tests.node.log_builder import Author, LedgerReplica, LogBuilder
 from tests.node.outbox.items import DURABLE, PENDING, REJECTED, StateAndCode, fill_outbox
 
@@ -211,7 +207,7 @@ def test_handoff_outbox_is_migrated_too(tmp_path: Path) -> None:
 
 
 def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
-    """It uses its own ledger, so commands that are already committed keep their outcomes."""
+    """Committed commands keep their outcomes. The lost one shows that pending commands cannot be kept."""
     school = LogBuilder()
     lost, pending, known, after, held = (school.author(1, school.admin.key) for _ in range(5))
     admin_command = PersonSetActive(1, True)
@@ -230,13 +226,13 @@ def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
     storage.write(HardState(term=1, commit=1), None, school.entries)
     storage.commit()
     ledger = Ledger(storage.db, storage, pinned=school.cluster_id)
-    (tmp_path / PENDING_RECOVERY_FILE).write_bytes(school.sign(school.admin, recovery_command(school)).raw)
-    identity = MachineIdentity(MACHINE, CurveKeys(bytes([4]) * 32), INCARNATION, 1, bytes(16), ())
-    recovered = run_pending_recovery(tmp_path, storage, ledger, identity, 0)
+    ledger.apply(school.entries)
+    previous = archive.create_archive_folder(tmp_path)
+    archive.migrate_outboxes(
+        tmp_path, previous, lambda key: ledger.outcome(*key) is not None, keeps_pending=True
+    )
     ledger.close()
     storage.close()
-    assert recovered is not None
-    assert recovered.epoch == 2
     assert asyncio.run(read_states(tmp_path)) == {
         (lost.client_session, 0): PENDING,
         (pending.client_session, 0): STALE,

@@ -14,33 +14,25 @@ from msgspec import structs
 
 from lms_desktop.node.consensus.validation import check_configurations
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.alarms import AlarmRegistry
-from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.outbox import outbox_db
-from lms_desktop.node.recovery import archive, disaster_recovery
-from lms_desktop.node.recovery.disaster_recovery import (
-    DisasterRecovery,
-    RecoveryRejectedError,
-    run_pending_recovery,
-)
+from lms_desktop.node.recovery import archive
 from lms_desktop.node.recovery.notices import EpochNotifier
-from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, HardState, Server
-from lms_desktop.protocol.local import GetRecoveryPreview, RecoverSchool
-from lms_desktop.protocol.peers import NotifyNewEpoch, Peer
+from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server
+from lms_desktop.protocol.peers import Peer
 from lms_desktop.school.machines.lifecycle import RecoveryEntryError, SchoolRecovery, parse_recovery_entry
+from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonAdd, PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head, envelope_hash
-from lms_desktop.trust.primitives import CurveKeys, SigningKey
-from tests.node.epochs import INCARNATION, MACHINE, make_notifier, recovery_command
+from lms_desktop.trust.primitives import SigningKey
+from tests.node.epochs import INCARNATION, MACHINE, announce, make_notifier, recovery_command
 from tests.node.fake_registry import FakeRegistry
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.support.polling import eventually
@@ -95,7 +87,7 @@ def test_recovery_as_an_ordinary_command_is_rejected(replica: LedgerReplica) -> 
     "make",
     [
         lambda school: signed(school, recovery_command(school), MACHINE),
-        lambda school: signed(school, recovery_command(school, epoch=3)),
+        lambda school: signed(school, recovery_command(school, epoch=999)),
         lambda school: signed(school, recovery_command(school, machine=4)),
         lambda school: signed(school, PersonAdd("Bo", "bo", Role.STUDENT, MACHINE.public)),
     ],
@@ -133,7 +125,7 @@ def test_epoch_notice_needs_an_active_administrators_signature(replica: LedgerRe
     notifier = make_notifier(ClusterInfo(school.cluster_id, 2, 2, {}, epoch_id), replica, alarms, lifecycle)
 
     def notify(envelope: Envelope) -> None:
-        notifier._handle_notice(cast(Any, None), NotifyNewEpoch(envelope.raw, 1_700_000_000_000))
+        announce(notifier, school, envelope)
 
     machines = school.sign(school.author(2, school.machine_keys), command)
     dismissed = school.sign(boss, command)
@@ -147,7 +139,7 @@ def test_epoch_notice_needs_an_active_administrators_signature(replica: LedgerRe
     assert (len(alarms), lifecycle.state) == (0, MachineState.MEMBER)
     notify(school.sign(school.admin, recovery_command(school, epoch=3, machine=9)))
     assert lifecycle.state is MachineState.LEFT_BEHIND
-    assert Alarm.RESTORED_ELSEWHERE in alarms
+    assert Alarm.RECOVERED_ELSEWHERE in alarms
     notify(school.sign(school.admin, recovery_command(school, epoch=2, machine=8)))
     assert Alarm.EPOCH_CONFLICT in alarms, "competing recoveries are detected"
 
@@ -157,23 +149,28 @@ def first_epoch(school: LogBuilder) -> ClusterInfo:
     return ClusterInfo(school.cluster_id, 1, 2, {})
 
 
-@pytest.mark.parametrize("in_place", [True, False], ids=["in place", "from a backup"])
-def test_excluded_machine_raises_the_matching_alarm(replica: LedgerReplica, in_place: bool) -> None:
-    school, alarms = LogBuilder(), AlarmRegistry()
-    key = school.add_machine("Lab-5", 4).key
+@pytest.mark.parametrize(
+    "reason", ["newer work", "going back", "a workstation's proof", "a removed machine's proof"]
+)
+def test_machine_keeps_its_records_until_someone_confirms(replica: LedgerReplica, reason: str) -> None:
+    school = LogBuilder()
+    workstation = school.add_machine("Lab-5", 4)
+    school.execute(school.admin, MachineUpdate(4, None, False, None, False))
+    school.execute(school.admin, PersonAdd("Bo", "bo", Role.STUDENT, SigningKey.generate().public))
     replica.apply(school.entries)
-    command = recovery_command(school, machine=4)
-    if in_place:  # otherwise the restored school reuses number 4
-        command = structs.replace(command, info=structs.replace(command.info, signing_public=key.public))
-    notifier = make_notifier(first_epoch(school), replica, alarms, Lifecycle(MachineState.MEMBER))
-    notifier._handle_notice(
-        cast(Any, None), NotifyNewEpoch(school.sign(school.admin, command).raw, 1_700_000_000_000)
+    if reason == "newer work":
+        school.entries.pop()
+    command = structs.replace(
+        recovery_command(school, machine=9), retained_machines=(4,), goes_back=reason == "going back"
     )
+    keys = {"a workstation's proof": workstation.key, "a removed machine's proof": school.machine_keys}
+    alarms = AlarmRegistry()
+    lifecycle = Lifecycle(MachineState.MEMBER)
+    notifier = make_notifier(ClusterInfo(school.cluster_id, 1, 4, {}), replica, alarms, lifecycle)
+    announce(notifier, school, school.sign(school.admin, command), keys.get(reason, MACHINE))
     (active,) = alarms
-    text = f"{active.message} {active.remedy}"
-    assert ("recovered from “New” on 2023-11-14 without this computer" in text) is in_place
-    assert ("restored from a backup" in text) is not in_place
-    assert "Add this computer to the school again" in text
+    assert "repaired on “New” on 2023-11-14, but this computer may have newer records" in active.message
+    assert lifecycle.state is MachineState.MEMBER
 
 
 def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
@@ -186,7 +183,9 @@ def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
         [entry_of(school, EntryType.RESTART, signed(school, recovery_command(school, machine=7)))]
     )
     transport: Any = SimpleNamespace(
-        on_request=lambda request_type, handler: None, last_header=lambda machine: None
+        on_request=lambda request_type, handler: None,
+        last_header=lambda machine: None,
+        authenticator=SimpleNamespace(last_hosts={}),
     )
 
     def entry(index: int) -> Entry:
@@ -197,18 +196,21 @@ def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
 
     numbers = {record.curve_public: record.number for record in replica.ledger.machines()}
 
-    async def send(curve_public: bytes, *_args: object) -> bool:
+    async def send(curve_public: bytes, *_args: object) -> None:
         notified.append(numbers[curve_public])
         if notified[-1] == 4:
             raise ValueError("no address")
-        return True
 
     host: Any = SimpleNamespace(
         is_leader=True, entry=entry, ledger=replica.ledger, transport=transport, timeouts=timeouts
     )
-    me: Any = SimpleNamespace(folder=Path(), cluster=ClusterInfo(school.cluster_id, 2, 7, {}))
+    me: Any = SimpleNamespace(
+        folder=Path(),
+        cluster=ClusterInfo(school.cluster_id, 2, 7, {}),
+        identity=SimpleNamespace(signing=MACHINE),
+    )
     sender: Any = SimpleNamespace(send=send)
-    notifier = EpochNotifier(me, host, sender, Lifecycle(MachineState.MEMBER))
+    notifier = EpochNotifier(me, host, sender, Lifecycle(MachineState.MEMBER), cast(Any, None))
 
     async def run() -> None:
         notifier.start()
@@ -230,7 +232,7 @@ def test_included_machine_follows_into_the_new_epoch(tmp_path: Path, replica: Le
     async def follow() -> None:
         lifecycle = Lifecycle(MachineState.MEMBER)
         notifier = make_notifier(first_epoch(school), replica, AlarmRegistry(), lifecycle, tmp_path)
-        notifier._handle_notice(cast(Any, None), NotifyNewEpoch(command.raw, 1_700_000_000_000))
+        announce(notifier, school, command)
         assert lifecycle.state is MachineState.REBUILDING
 
     asyncio.run(follow())
@@ -246,68 +248,6 @@ def test_other_payloads_do_not_parse_as_recovery() -> None:
     for payload in (b"", b"\x90", encode_payload(other.raw, []), school.entries[-1].payload):
         with pytest.raises(RecoveryEntryError):
             parse_recovery_entry(payload)
-
-
-def test_recovery_is_rejected_while_an_alarm_disables_it(tmp_path: Path, replica: LedgerReplica) -> None:
-    school, handlers = LogBuilder(), dict[type, Any]()
-    replica.apply(school.entries)
-    alarms = AlarmRegistry()
-    transport = SimpleNamespace(on_request=lambda request_type, handler: None)
-    host: Any = SimpleNamespace(
-        leader=None,
-        machine=1,
-        alarms=alarms,
-        ledger=replica.ledger,
-        storage=SimpleNamespace(snapshot_index=0),
-        transport=transport,
-    )
-    server: Any = SimpleNamespace(register=handlers.__setitem__)
-    unused: Any = None
-    DisasterRecovery(unused, host, unused, unused, server, lambda: 0, lambda: None)
-    command = school.sign(school.admin, recovery_command(school))
-
-    def assert_rejected(pattern: str) -> None:
-        for request in (GetRecoveryPreview(1), RecoverSchool(command.raw)):
-            with pytest.raises(RecoveryRejectedError, match=pattern):
-                handlers[type(request)](request)
-
-    for alarm, values, pattern in (
-        (Alarm.HALTED, {"reason": "Its records were altered."}, "were altered"),
-        (Alarm.STATE_DIVERGED, {"index": 7}, "differs"),
-        (Alarm.SOLE_LEDGER_CORRUPT, {"reason": "entry 7"}, "damaged"),
-        (Alarm.REMOVED, {}, "removed this computer"),
-        (Alarm.OUTDATED, {}, "Its data is intact"),
-    ):
-        alarms.set(alarm, **values)
-        assert_rejected(pattern)
-        alarms.clear(alarm)
-    assert not (tmp_path / disaster_recovery.PENDING_RECOVERY_FILE).exists()
-
-
-def test_failed_pending_recovery_is_discarded(tmp_path: Path) -> None:
-    """Otherwise the machine could never boot again."""
-    school = LogBuilder()
-    storage = LogStorage.open(tmp_path)
-    storage.write(HardState(term=1, commit=1), None, school.entries)
-    storage.commit()
-    ledger = Ledger(storage.db, storage, pinned=school.cluster_id)
-    ledger.apply(school.entries)
-    school.append(
-        EntryType.COMMAND, encode_payload(school.sign(school.admin, PersonSetActive(1, True)).raw, [])
-    )
-    storage.write(HardState(term=1, commit=1), None, school.entries[1:])
-    storage.commit()
-    ledger.halt_on_corruption(2)
-    (tmp_path / disaster_recovery.PENDING_RECOVERY_FILE).write_bytes(
-        school.sign(school.admin, recovery_command(school)).raw
-    )
-    machine_identity = MachineIdentity(MACHINE, CurveKeys(bytes([4]) * 32), INCARNATION, 1, bytes(16), ())
-    with pytest.raises(RecoveryRejectedError):
-        run_pending_recovery(tmp_path, storage, ledger, machine_identity, 0)
-    assert run_pending_recovery(tmp_path, storage, ledger, machine_identity, 0) is None
-    assert storage.hard_state().commit == 1
-    ledger.close()
-    storage.close()
 
 
 @pytest.mark.parametrize("crash_point", ["nothing", "before marker removal", "after clean-up"])

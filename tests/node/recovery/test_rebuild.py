@@ -16,7 +16,6 @@ from lms_desktop.node.recovery import rebuild
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Server
-from lms_desktop.protocol.local import Rebuild
 from lms_desktop.protocol.peers import StaysVoter
 from tests.node.raft_hosts import HostNode, host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import FakeLedgerState, make_gossipers
@@ -36,14 +35,10 @@ class Cluster:
 
     def _make_coordinator(self, position: int) -> RebuildCoordinator:
         node = self.nodes[position]
-        number = node.endpoint.number
         me: Any = SimpleNamespace(folder=node.folder, cluster=None)
         names: Any = [SimpleNamespace(number=peer.endpoint.number, name="pc") for peer in self.nodes]
         node.state_machine.machines = lambda: names  # type: ignore[method-assign]
-        server: Any = SimpleNamespace(register=lambda request_type, handler: None)
-        return RebuildCoordinator(
-            me, node.host, self.gossips[position], server, lambda: self.restarted.append(number)
-        )
+        return RebuildCoordinator(me, node.host, self.gossips[position])
 
     async def gossip_forever(self) -> None:
         while True:
@@ -52,7 +47,8 @@ class Cluster:
             await asyncio.sleep(0.01)
 
     async def rebuild(self, machine: int) -> None:
-        await self._coordinators[machine - 1]._rebuild(Rebuild())
+        await self._coordinators[machine - 1].schedule_rebuild()
+        self.restarted.append(machine)
 
 
 @asynccontextmanager

@@ -9,6 +9,7 @@ from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, Cours
 from lms_desktop.school.deadlines import Timing
 from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.lifecycle import (
+    MAX_SKIPPED_EPOCHS,
     RulesUpgrade,
     SchoolEdit,
     SchoolRecovery,
@@ -175,7 +176,7 @@ def test_first_machines_to_rejoin_become_storage_nodes(world: World) -> None:
 
 def test_recovery_requires_next_epoch_and_new_proven_keys(world: World) -> None:
     for invalid in (
-        world.make_recovery(1 + 2),
+        world.make_recovery(3 + MAX_SKIPPED_EPOCHS),
         world.make_recovery(machine=99),
         world.make_recovery(machine=ADMIN),
     ):

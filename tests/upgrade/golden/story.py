@@ -4,7 +4,7 @@ Due dates are in the past or absent wherever they count, so that grades do not d
 """
 
 import json
-from contextlib import AsyncExitStack, closing, suppress
+from contextlib import closing, suppress
 from datetime import timedelta
 from io import BytesIO
 from pathlib import Path
@@ -88,10 +88,7 @@ from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
-from lms_desktop.node.bootstrap import open_node_state
 from lms_desktop.node.machine.identity import KEY_FILE
-from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, sign_recovery_proof
-from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import GetIdentity, ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.attendance.attendance import Mark
@@ -115,7 +112,7 @@ from lms_desktop.school.grading.rewrap import RewrapRequest
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, SchoolEdit, Void
-from lms_desktop.school.machines.machines import MachineRegistration, list_machines
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.recovery_kit import get_kit
 from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
@@ -131,7 +128,6 @@ from lms_desktop.school.waits import WaitCancel, list_waits
 from lms_desktop.school.workspaces.workspaces import LoweredHand
 from lms_desktop.school.year_archives import FINGERPRINT_BYTES, YearFilesAttach, YearFilesFree
 from lms_desktop.trust.devices import DeviceKey
-from lms_desktop.trust.genesis import FIRST_MACHINE
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
@@ -143,6 +139,7 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import submit_from_home
 from tests.support.accounts import change_passphrase
 from tests.support.attendance import mark_lesson
+from tests.support.backups import start_epoch_in_place
 from tests.support.course_items import add_material, archive_assignment, archive_material
 from tests.support.devices import grant_device
 from tests.support.discussions import topic_content
@@ -233,16 +230,10 @@ class Story:
         recovery = RecoveryKey.parse(read_recovery_key(self.room.school.folder / "recovery-kit.pdf"))
         (kit,) = await self.admin.query(get_kit)
         assert kit.principal is not None
-        machine = MachineRegistration.from_machine(await self.node.link.call(GetIdentity()))
+        machine = await self.node.link.call(GetIdentity())
         now = await self.admin.now_ms()
         self.node.stop()
-        async with AsyncExitStack() as stack:
-            state = open_node_state(LogStorage.open(self.node.data), None, now, stack)
-            proof = sign_recovery_proof(state.ledger, state.identity, kit.principal)
-            epoch = state.ledger.epoch + 1
-        command = KitRecovery(epoch, FIRST_MACHINE, machine, proof)
-        envelope = recovery_kit.sign_with_kit(self.admin.cluster_id, recovery, kit.principal, command)
-        (self.node.data / PENDING_RECOVERY_FILE).write_bytes(envelope.raw)
+        await start_epoch_in_place(self.node.data, machine, kit.principal, recovery.signing, now, KitRecovery)
         await self.node.restart()
         await wait_for_voters(self.room.school.nodes)
 

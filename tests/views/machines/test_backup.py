@@ -17,6 +17,7 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, last_part
 from tests.support.drives import show_as_removable
 from tests.support.drives import stick as stick
+from tests.views import repair
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -65,21 +66,20 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     assert "another drive" in page._warning.text()
     assert "own disk" in page._incomplete.text()
 
+    single_node_school.nodes[0].stop()
     new = Actor(single_node_school, run, "N")
-    new.press("welcome.restore", settle=False)
-    restore_button = new.find("restore.start")
-    assert not restore_button.isEnabled()
-    new.press("restore.choose", settle=False)
+    new.press("welcome.repair", settle=False)
+    new.press("repair.choose", settle=False)
     new.choose_file(share)
-    new.wait_until(restore_button.isEnabled)
     assert find_label_problems(new.window) == []
-    new.type("restore.key", read_recovery_key(single_node_school.folder / "recovery-kit.pdf"))
-    new.type("restore.username", "ines")
-    new.type("restore.passphrase", "not the right words")
-    new.press("restore.start", settle=False)
+    new.type("repair.key", read_recovery_key(single_node_school.folder / "recovery-kit.pdf"))
+    new.type("repair.username", "ines")
+    new.type("repair.passphrase", "not the right words")
+    new.press("repair.ok", settle=False)
     new.wait_for_text("Incorrect passphrase")
-    new.type("restore.passphrase", next(person.passphrase for person in single_node_school.people))
-    new.press("restore.start", settle=False)
+    new.type("repair.passphrase", next(person.passphrase for person in single_node_school.people))
+    repair.search(new)
+    repair.confirm(new)
     new.wait_until(new.window.sign_in_view.isVisible)
     new.sign_in("ines")
     assert new.window.session is not None
@@ -113,9 +113,9 @@ def test_stick_backup_outlasts_the_lock_and_a_new_computer_finds_it(
     ines.wait_for_text("You can now eject and remove the stick")
 
     new = Actor(single_node_school, run, "N")
-    new.press("welcome.restore", settle=False)
+    new.press("welcome.repair", settle=False)
     new.wait_for_text(str(stick))
-    assert new.find("restore.start").isEnabled()
+    assert new.find("repair.ok").isEnabled()
     for actor in (ines, new):
         actor.close()
 
@@ -138,13 +138,10 @@ def test_restore_selects_the_good_backup_and_names_a_damaged_file(
         run(school.nodes[1].restart(), timeout_s=60)
         show_as_removable(monkeypatch, stick)
 
+        school.nodes[0].stop()
         with closing(Actor(school, run, "N")) as new:
-            new.press("welcome.restore", settle=False)
-            new.wait_for_text("The latest backup is damaged")
-            new.type("restore.key", read_recovery_key(school.folder / "recovery-kit.pdf"))
-            new.press("restore.kit_only", settle=False)
-            new.press("restore.start", settle=False)
-            assert "Mia Larsen" in new.find("missing_files.names").toPlainText()
-            new.press("missing_files.ok", settle=False)
-            new.wait_until(lambda: "Files that were not restored" not in new.visible_text())
-            assert new.find("appoint.name")
+            new.press("welcome.repair", settle=False)
+            new.type("repair.key", read_recovery_key(school.folder / "recovery-kit.pdf"))
+            repair.search(new)
+            new.wait_for_text("backup-later.list: Some of this backup's records are damaged")
+            assert "Mia Larsen" in new.find("repair.missing").toPlainText()

@@ -1,17 +1,22 @@
 """The quorum loss banner and the administrator's disaster recovery dialog."""
 
 import dataclasses
+from contextlib import closing
 
 import pytest
 from msgspec.structs import replace
-from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QLabel, QPushButton
+from PySide6.QtWidgets import QPushButton
 
-from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.protocol.local import MajorityRollback, QuorumShortfall
-from lms_desktop.views.machines.machine_dialogs import DisasterRecoveryDialog
+from lms_desktop.school.machines.machines import list_machines
+from tests.support.drills import FIVE, open_drill
+from tests.support.drives import show_as_removable
+from tests.support.templates import Templates
+from tests.views import repair
+from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.runner import Runner
 
 
 @pytest.fixture
@@ -51,41 +56,26 @@ def test_majority_rollback_offers_recovery_button(ines: Actor) -> None:
     assert "Up to date" in map(ines.page._format_replication, page.machines)
     ines.page.show_machines(dataclasses.replace(page, status=lost))
     assert not any(map(ines.page._format_replication, page.machines)), "no machine may show a sync status"
-    recover_button = ines.page.findChild(QPushButton, "machines.restart")
+    recover_button = ines.page.findChild(QPushButton, "machines.repair")
     assert recover_button.isVisibleTo(ines.page)
-    assert "Restore lost records" in recover_button.accessibleName()
-    assessment = RecoveryPlan(
-        1, 100, (), 0, 0, (), bytes(64), holds_lost_entries=True, recoverable=12, entries_since=1
-    )
-    dialog = DisasterRecoveryDialog(ines.page, ines.page.context, assessment, lambda: None)
-    dialog.open()
-    summary = " ".join(child.text() for child in dialog.findChildren(QLabel))
-    assert "12 lost records will be restored on all computers" in summary
-    assert "1 record written since the rollback will be set aside" in summary
-    assert "storage computers instead" not in summary
-    dialog.reject()
 
 
-def test_recovery_dialog_lists_losses_and_requires_school_name(ines: Actor) -> None:
-    ines.press("nav.machines")
-    context = ines.page.context
-    ahead = (("Lab <b>7</b>", 103), ("D", 101))
-    assessment = RecoveryPlan(1, 100, ahead, 102, 2, ((4, "B & C"), (5, "D")), bytes(64))
-    dialog = DisasterRecoveryDialog(ines.page, context, assessment, lambda: None)
-    dialog.open()
-    summary = " ".join(assessment.describe_consequences())
-    assert "At least 3 records" in summary
-    assert "“Lab <b>7</b>” had 3 more records" in summary
-    assert "“D” had 1 more record" in summary
-    assert "up to record 102" in summary
-    formats = {child.text(): child.textFormat() for child in dialog.findChildren(QLabel)}
-    assert all(formats[text] is Qt.TextFormat.PlainText for text in assessment.describe_consequences())
-    assert "2 pending changes" in summary
-    assert [box.isChecked() for _number, box in dialog.boxes] == [True, True]
-    dialog.name.setText("Somewhere else")
-    assert not dialog.submit_button.isEnabled()
-    dialog.name.setText(context.session.school)
-    assert dialog.submit_button.isEnabled()
-    dialog.submit_button.click()
-    ines.wait_until(lambda: "no recovery is needed" in dialog.error_banner.text())
-    dialog.reject()
+def test_school_is_repaired_from_an_old_stick_and_one_workstation(
+    templates: Templates, run: Runner, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with open_drill(templates, FIVE, run=lambda work: run(work, timeout_s=180)) as drill:
+        show_as_removable(monkeypatch, drill.sticks[0])
+        (node,) = run(drill.turn_on("D"))
+        with closing(Actor(drill.school, run, "D")) as teacher:
+            teacher.press("signin.repair", settle=False)
+            teacher.type("repair.key", drill.kit.recovery_key)
+            dialog = teacher.dialog("repair")
+            assert find_label_problems(dialog) == []
+            repair.search(teacher)
+            assert "Science / Week 3 / Mia Larsen" in teacher.find("repair.missing").toPlainText()
+            assert find_label_problems(dialog) == []
+            for box in dialog.lost.values():
+                teacher.press(box.objectName(), settle=False)
+            repair.confirm(teacher)
+        assert run(drill.lost(node)) == {"file 2", "file 3"}
+        assert {row.name for row in run(node.link.query(list_machines)) if row.active} == {"D", "E"}

@@ -14,6 +14,7 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up
+from tests.views import repair
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -69,14 +70,16 @@ def test_school_whose_staff_have_vanished_is_recovered_with_all_its_grades(
     run(node.wait_until_ready(), timeout_s=60)
 
     with closing(Actor(school, run, "N")) as nia:
-        nia.wait_for_text("Requires a backup and the recovery kit.")
-        nia.press("welcome.restore", settle=False)
-        nia.press("restore.choose", settle=False)
+        nia.wait_for_text("Restore a school from its backups")
+        nia.press("welcome.repair", settle=False)
+        nia.press("repair.choose", settle=False)
         nia.choose_file(share)
-        nia.wait_for_text("deactivations and erasures made after the backup's date")
-        nia.type("restore.key", key)
-        nia.press("restore.kit_only", settle=False)
-        nia.press("restore.start", settle=False)
+        nia.type("repair.key", key)
+        repair.search(nia)
+        repair.confirm(nia)
+        nia.press("signin.to_invitation", settle=False)
+        nia.press("signin.to_kit", settle=False)
+        nia.type("appoint.key", key)
         passphrase = appoint(nia)
         nia.press("dashboard.reset_all", settle=False)
         nia.press("reset.cancel")

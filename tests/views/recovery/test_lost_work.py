@@ -13,23 +13,25 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from PySide6.QtWidgets import QRadioButton
 
 from lms_desktop.client import signin
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
+from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.inbox import InboxKind
-from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.machines.repair import Repair, RepairKeys
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import claims, receipts
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
 from lms_desktop.demo.cluster import verify_on
 from lms_desktop.demo.nodes import DemoNode
-from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.peer_transport import Peer
 from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.protocol.peers import MachineStatus
+from lms_desktop.protocol.repair import RepairPlan
 from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.views.screen.page import Route
@@ -37,8 +39,10 @@ from lms_desktop.views.shell.inbox import route_for_item
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, submit_file
 from tests.node.endpoints import Endpoint
+from tests.support.backups import repair_school
 from tests.support.polling import eventually
 from tests.support.shell import admin
+from tests.views import repair
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 
@@ -65,14 +69,7 @@ def test_lost_submission_is_claimed_automatically_and_keeps_its_timestamp(
     classroom = run(create_classroom(lab, students=2), timeout_s=TIMEOUT_S)
     a, b, c = lab.nodes
     mia, work = classroom.students[0], pdfs.sample(tmp_path)
-    secrets = f"ines\n{classroom.passphrase('ines')}\n"
-    with pytest.raises(NodeRequestError, match="no recovery is needed"):
-        run(disaster_recovery.plan_recovery(classroom.admin))
-
-    # Rebuild one of the three machines. Its old data is set aside.
-    assert "Downloading the school's data again" in admin("rebuild", "--data", str(b.data), stdin=secrets)
-    run(eventually(lambda: _has_set_data_aside(b)), timeout_s=TIMEOUT_S)
-    run(wait_for_voters(lab.nodes, timeout_s=TIMEOUT_S), timeout_s=TIMEOUT_S)
+    keys = RepairKeys("", "ines", classroom.passphrase("ines"))
 
     # While A is off, Yusuf submits on B and never returns. Mia submits on C, and her app saves the receipt.
     a.kill()
@@ -100,19 +97,14 @@ def test_lost_submission_is_claimed_automatically_and_keeps_its_timestamp(
     c.kill()
     run(a.restart(), timeout_s=TIMEOUT_S)
     admin_session = run(_sign_in_administrator(lab, a, a))
-    assessment = run(_assess_after_announcement(b, a, seen + 2, admin_session), timeout_s=TIMEOUT_S)
-    assert assessment.seen_index == seen
-    assert assessment.ahead == (("B", seen + 2),)
-    with pytest.raises(InvalidInputError, match="name does not match"):
-        run(disaster_recovery.recover_school(admin_session, plan=assessment, typed_name="Another"))
-    typed = f"{secrets}{admin_session.school}\n"
-    output = admin("restart-school", "--data", str(a.data), "--retire", "C", stdin=typed, user=a.user_data)
-    lost = seen + 2 - assessment.last_index
-    assert lost >= 3
-    assert f"At least {lost} records are missing from this computer and will be lost." in output
-    assert f"“B” had {lost} more records than this computer" in output
-    assert f"up to record {seen}." in output
-    assert "has been recovered" in output
+    plan = run(_assess_after_announcement(b, a, seen + 2, keys), timeout_s=TIMEOUT_S)
+    assert plan.omitted == seen + 2 - plan.history.index >= 3
+    command = "repair", "--data", str(a.data), "--lost", "C"
+    secrets = f"\nines\n{keys.passphrase}\n"
+    assert "name does not match" in admin(*command, stdin=f"{secrets}Another\n", status=1)
+    output = admin(*command, stdin=f"{secrets}{admin_session.school}\n")
+    assert f"{plan.omitted} later records will be missing." in output
+    assert "has been repaired" in output
 
     # Mia's user folder roams, so her app claims the lost submission when she signs in on A.
     shutil.copytree(c.user_data / "drafts", a.user_data / "drafts", dirs_exist_ok=True)
@@ -160,9 +152,10 @@ def test_lost_submission_is_claimed_automatically_and_keeps_its_timestamp(
     actor.wait_for_text("reported lost and resubmitted")
     actor.close()
 
-    # B rejoins automatically. The retired C keeps its data and raises an alarm.
+    # B has newer work, so it follows only when told to. The retired C keeps its data and raises an alarm.
     before = len(list(b.data.glob("before-*")))
-    b.start()
+    run(b.restart(), timeout_s=TIMEOUT_S)
+    run(repair_school(b.link, keys, choose=lambda history: history.epoch == 2), timeout_s=TIMEOUT_S)
     c.start()
     run(eventually(lambda: _have_converged(a, b)), timeout_s=TIMEOUT_S)
     newest = sorted(b.data.glob("before-*"))[before:]
@@ -201,11 +194,15 @@ def test_majority_rollback_is_recovered_from_surviving_machine(
     actor.wait_for_text("This computer still has them. Restore them from the Computers page.")
     actor.press("nav.machines")
     actor.wait_for_text("3 of 3 on")
-    actor.press("machines.restart")
-    dialog = actor.dialog("restart")
-    actor.type("restart.name", classroom.admin.school)
-    dialog.submit_button.click()
-    actor.wait_until_closed("restart")
+    actor.press("machines.repair")
+    actor.type("repair.passphrase", classroom.passphrase("ines"))
+    repair.search(actor)
+    for version in actor.dialog("repair").findChildren(QRadioButton):
+        if "Submissions: 1" in version.text():
+            version.click()
+            repair.search(actor)
+            break
+    repair.confirm(actor)
     actor.close()
     run(eventually(lambda: _have_converged(a, b, c)), timeout_s=TIMEOUT_S)
     mia = run(
@@ -244,10 +241,6 @@ async def _sign_in_administrator(school: DemoSchool, machine: DemoNode, home: De
     )
 
 
-async def _has_set_data_aside(machine: DemoNode) -> bool:
-    return bool(list(machine.data.glob("before-*"))) and machine.link.connected
-
-
 async def _have_converged(*machines: DemoNode) -> bool:
     if not all(machine.link.connected for machine in machines):
         return False
@@ -262,12 +255,12 @@ async def _is_restored(classroom: Classroom, name: str) -> bool:
 
 async def _has_retirement_alarm(machine: DemoNode) -> bool:
     alarm = (await machine.status()).alarm_text
-    return all(text in alarm for text in ("from “A”", "without this computer", "to the school again"))
+    return all(text in alarm for text in ("on “A”", "may have newer records"))
 
 
 async def _assess_after_announcement(
-    dead: DemoNode, survivor: DemoNode, index: int, admin_session: Session
-) -> disaster_recovery.RecoveryPlan:
+    dead: DemoNode, survivor: DemoNode, index: int, keys: RepairKeys
+) -> RepairPlan:
     """Return the recovery assessment after `dead` announces `index` without replicating any entries."""
     curve = (await survivor.link.call(GetIdentity())).curve_public
     heard = threading.Event()
@@ -278,9 +271,11 @@ async def _assess_after_announcement(
         asyncio.to_thread(_impersonate, dead, {machine_id: peer}, index, heard)
     )
 
-    async def assess() -> disaster_recovery.RecoveryPlan | None:
-        assessment = await disaster_recovery.plan_recovery(admin_session)
-        return assessment if assessment.ahead else None
+    async def assess() -> RepairPlan | None:
+        trial = Repair.on_node(survivor.link, keys, ())
+        await trial.search((await survivor.link.hello()).cluster_id, use_network=False)
+        plan = (await trial.prepare((await trial.list_histories())[0])).plan
+        return plan if plan.omitted else None
 
     try:
         return await eventually(assess)

@@ -56,7 +56,7 @@ WITHOUT_AUTOSAVE = {
     "PairingCodeDialog": "read-only",
     "QuarantineDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
-    "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
+    "RepairDialog": "holds keys, which must not be saved",
     "DuplicateFilesDialog": "chooses what to view",
     "GradeStatisticsDialog": "chooses what to view",
     "InvitationsDialog": "print options",

@@ -12,7 +12,6 @@ from hypothesis.stateful import run_state_machine_as_test
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import grade_transfers
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.gradebook.model.machine import CALENDARS, SchoolYear
@@ -20,7 +19,7 @@ from tests.e2e.gradebook.model.oracle import NO_TERM, Scheme
 from tests.e2e.lab import sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.backups import back_up, restore_school
 from tests.support.templates import Templates
 
 
@@ -410,7 +409,6 @@ def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path, before: Sto
             recovery_key=read_recovery_key(school.folder / "recovery-kit.pdf"),
             username="ines",
             passphrase=room.passphrase("ines"),
-            on_progress=lambda done, total: None,
         )
         room.admin, state.staff = await sign_in(school, "ines", node), await sign_in(school, "omar", node)
         state.students = {name: await sign_in(school, name, node) for name in state.students}

@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from random import Random
-from typing import Any, cast
 
 import pytest
 from msgspec import structs
@@ -22,10 +21,10 @@ from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.node.transport.peer_transport import WRONG_EPOCH
 from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, MatchIndex, TimeoutNow
-from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch
+from lms_desktop.protocol.peers import GENESIS_EPOCH_ID
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from tests.node.endpoints import Endpoint, connected_endpoints
-from tests.node.epochs import make_notifier, recovery_command
+from tests.node.epochs import announce, make_notifier, recovery_command
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.raft.cluster import Cluster
 from tests.node.raft.disk import chain
@@ -272,7 +271,7 @@ async def epoch_trace(random: Random, folder: Path, replica: LedgerReplica, scho
                 node_lifecycle = lifecycle.Lifecycle(lifecycle.MachineState.MEMBER)
                 listener = make_notifier(files[node], replica, AlarmRegistry(), node_lifecycle, data_dir)
                 with suppress(PeerError):
-                    listener._handle_notice(cast(Any, None), NotifyNewEpoch(commands[notice].raw, 0))
+                    announce(listener, school, commands[notice])
                 files[node] = cluster_file.load_cluster_info(data_dir / RESYNC_FOLDER) or files[node]
                 steps.append(f"notice({node}, {notice + 1})")
             accepted = await accepts_message(endpoints[node], files[node], endpoints[other], files[other])

@@ -241,7 +241,7 @@ class LabDriver(Driver):
         result = await restore_latest(
             first, self._backups, self._recovery_key, self._lab.people[0].passphrase
         )
-        assert not result.contents.missing, "the backup lacks files"
+        assert not result.missing_files, "the backup lacks files"
         await wait_for_voters((first,))
         await self._sign_in_again(ADMINISTRATOR)
         await self._lab.join_other_nodes(self.admin)

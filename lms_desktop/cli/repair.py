@@ -1,0 +1,139 @@
+"""`lms-desktop admin repair`, and the rehearsal of a repair with which a backup is tested."""
+
+import argparse
+import getpass
+import sys
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.machines import repair_summary as texts
+from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
+from lms_desktop.client.machines.repair_summary import RepairSummary
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _
+from lms_desktop.node.machine.identity import start_boot
+from lms_desktop.node.recovery.repair import RepairService, RepairSite
+from lms_desktop.protocol.repair import History
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Add the subcommand's own arguments."""
+    parser.add_argument(
+        "sources",
+        metavar=_("FOLDER"),
+        type=Path,
+        nargs="*",
+        help=_("backup folders (default: all removable drives)"),
+    )
+    for option, description in (
+        ("--lost", _("a computer that is lost for good, and is removed from the school")),
+        ("--distrust", _("a stolen computer, which is removed and whose signatures are ignored")),
+    ):
+        parser.add_argument(option, metavar=_("NAME"), action="append", default=[], help=description)
+    parser.add_argument(
+        "--back-to",
+        metavar=_("TIME"),
+        type=datetime.fromisoformat,
+        help=_("undo everything after this school time, such as 2027-03-01T14:00 (needs the recovery key)"),
+    )
+    parser.add_argument("--offline", action="store_true", help=_("do not ask other computers"))
+
+
+def prompt_keys() -> RepairKeys:
+    """Ask for the recovery key and an administrator's credentials, either of which may be left empty."""
+    print(_("Enter the recovery key, or an administrator's username and passphrase."))
+    recovery_key = getpass.getpass(_("Recovery key: "))
+    username = input(_("Administrator username: ")).strip()
+    return RepairKeys(recovery_key, username, getpass.getpass(_("Passphrase: ")) if username else "")
+
+
+async def repair_school(link: NodeClient, keys: RepairKeys, options: argparse.Namespace) -> str:
+    """Search, print the summary, and repair once it is confirmed. Return the closing message."""
+    sources = [path.absolute() for path in options.sources] or await find_drives()
+    repair = Repair.on_node(link, keys, sources, _show_progress)
+    try:
+        await repair.search((await link.hello()).cluster_id, use_network=not options.offline)
+        excluded: set[int] = set()
+        histories = await repair.list_histories()
+        signers = {history.signer_name for history in histories}
+        while stolen := {each.signer for each in histories if each.signer_name in options.distrust}:
+            excluded |= stolen
+            histories = await repair.list_histories(excluded)
+        history = _choose(histories)
+        until_ms = None
+        if when := options.back_to:
+            until_ms = max(
+                0, int(when.replace(tzinfo=when.tzinfo or ZoneInfo(history.zone)).timestamp() * 1000)
+            )
+        summary = await repair.prepare(history, until_ms)
+        names = {*options.lost, *options.distrust}
+        if unknown := names - signers - {each.name for each in summary.plan.others}:
+            raise InvalidInputError(
+                _("Computer not found in this school."), location=", ".join(sorted(unknown))
+            )
+        _confirm(summary, names)
+        await repair.finish(
+            link, summary.plan, [each.number for each in summary.plan.others if each.name in names]
+        )
+    finally:
+        await repair.cancel()
+    if not keys.username:
+        print(_("If no administrator can sign in, first run “lms-desktop admin appoint”."))
+    return _("{school} has been repaired.").format(school=summary.plan.school)
+
+
+def _show_progress(text: str) -> None:
+    if sys.stderr.isatty():
+        print(text, file=sys.stderr)
+
+
+def _choose(histories: Sequence[History]) -> History:
+    if len(histories) == 1:
+        return histories[0]
+    print(_(texts.CONFLICT_WARNING))
+    choices = {str(number): history for number, history in enumerate(histories, 1)}
+    for number, history in choices.items():
+        print(f"  {number}. {texts.describe_history(history)}")
+    answer = input(_("Version to continue: ")).strip()
+    if answer not in choices:
+        raise InvalidInputError(_("No version was chosen, so nothing was changed."))
+    return choices[answer]
+
+
+def _confirm(summary: RepairSummary, lost: set[str]) -> None:
+    print(*summary.describe(), sep="\n")
+    if summary.missing_files:
+        print(_(texts.MISSING_FILES_WARNING), *summary.missing_files, sep="\n  ")
+    if kept := [each.name for each in summary.absent if each.name not in lost]:
+        print(_(texts.ABSENT_WARNING), *kept, sep="\n  ")
+        print(_("They stay in the school unless you name them with --lost."))
+    school = summary.plan.school
+    if input(_("To confirm, type the school's name ({school}): ").format(school=school)).strip() != school:
+        raise InvalidInputError(_("The school name does not match."))
+
+
+async def rehearse(
+    folder: Path, backup: Path, recovery_key: str, on_progress: Callable[[str], None] = _show_progress
+) -> RepairSummary:
+    """Take every step of a repair but the last, from one backup, with no node and no network.
+
+    Args:
+        folder: An empty folder with room for the whole school. The caller deletes it.
+        backup: The backup's index.
+
+    Raises:
+        ClientError: The backup cannot be read or proves no history.
+        NodeError: The folder's disk is full.
+    """
+    identity = start_boot(folder)
+    service = RepairService(lambda _school: RepairSite(folder, identity, identity.describe()), lambda: None)
+    repair = Repair(service.handle, RepairKeys(recovery_key), [backup], on_progress)
+    try:
+        await repair.search(None, use_network=False)
+        (history,) = await repair.list_histories()
+        return await repair.prepare(history)
+    finally:
+        await service.close()

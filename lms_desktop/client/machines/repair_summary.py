@@ -1,0 +1,118 @@
+"""What the app and the command line tell someone who is about to repair the school."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.i18n import N_, _, format_integer, ngettext
+from lms_desktop.protocol.repair import History, OtherMachine, RepairAction, RepairPlan
+
+CONFLICT_WARNING: Final = N_(
+    "The school's records exist in different versions, which cannot be merged. Choose the one to continue. "
+    "Work in the others is set aside, and its authors can send it again."
+)
+UNDO_WARNING: Final = N_(
+    "Any later passphrase changes, deactivations and erasures are undone, so repeat them after the repair."
+)
+DAMAGED_STATE_WARNING: Final = N_(
+    "The computer that made this backup had damaged data. The school was rebuilt from its history, which is "
+    "intact, but may differ from what that computer showed. Check recent accounts, submissions and grades, "
+    "and keep the old computer."
+)
+MISSING_FILES_WARNING: Final = N_(
+    "These files were not found. If a computer or drive that has them turns up, repair again to add them."
+)
+ABSENT_WARNING: Final = N_(
+    "These storage computers did not answer. If they are only switched off, turn them on and search again, "
+    "because they may have newer work."
+)
+
+
+def describe_history(history: History) -> str:
+    """Return one line that tells a history apart from those that conflict with it."""
+    line = _("Up to {when}, signed by “{name}”. Submissions: {count}.").format(
+        when=format_datetime(history.timestamp, history.zone, now_ms()),
+        name=history.signer_name,
+        count=format_integer(history.submissions),
+    )
+    if not history.repaired_at:
+        return line
+    when = format_datetime(history.repaired_at, history.zone, now_ms())
+    return " ".join((line, _("Repaired: {when}.").format(when=when)))
+
+
+@dataclass(frozen=True, slots=True)
+class RepairSummary:
+    """A prepared repair, with localised lines about missing files and about sources that have problems."""
+
+    plan: RepairPlan
+    missing_files: tuple[str, ...]
+    warnings: tuple[str, ...]
+
+    @property
+    def absent(self) -> list[OtherMachine]:
+        """The storage computers of which the user must say whether they are lost."""
+        if self.plan.action is not RepairAction.NEW_EPOCH:
+            return []
+        return [
+            each
+            for each in self.plan.others
+            if each.is_storage and not (each.has_answered or each.has_refused)
+        ]
+
+    def describe(self) -> list[str]:
+        """Return paragraphs that say what will happen, apart from missing files and absent machines."""
+        plan = self.plan
+        if plan.action is RepairAction.NEW_EPOCH:
+            lines = self._describe_new_epoch()
+        elif plan.action is RepairAction.FOLLOW:
+            lines = [
+                _(
+                    "The school is working on other computers. This computer will set its records aside and "
+                    "download theirs. Work that only this computer has can then be sent again."
+                )
+            ]
+        else:
+            lines = [
+                _("The school is working, so its records stay as they are. Only missing files are added.")
+            ]
+        if not plan.stores_files:
+            lines.append(_("To add missing files from a drive, repair the school on a storage computer."))
+        elif not self.missing_files:
+            lines.append(_("All files were found."))
+        if refused := [each.name for each in plan.others if each.has_refused]:
+            text = _(
+                "These computers are on, but did not share their records: {names}. Try the repair there."
+            )
+            lines.append(text.format(names=", ".join(refused)))
+        return [*lines, *self.warnings]
+
+    def _describe_new_epoch(self) -> list[str]:
+        plan = self.plan
+        history = plan.history
+        lines = [
+            _(
+                "{school} will continue on this computer with its records up to {when}, signed by “{name}”."
+            ).format(
+                school=plan.school,
+                when=format_datetime(history.timestamp, history.zone, now_ms()),
+                name=history.signer_name,
+            )
+        ]
+        if not history.is_from_storage:
+            lines.append(_("That is not a storage computer. Continue only if you know who made this backup."))
+        if plan.omitted:
+            text = ngettext(
+                "{count} later record will be missing.",
+                "{count} later records will be missing.",
+                plan.omitted,
+            )
+            lines.append(text.format(count=format_integer(plan.omitted)))
+        lines.append(_(UNDO_WARNING))
+        if plan.others:
+            answered = sum(each.has_answered for each in plan.others)
+            text = _("Other computers that answered: {count} of {total}.")
+            lines.append(text.format(count=format_integer(answered), total=format_integer(len(plan.others))))
+        if plan.others and plan.goes_back:
+            lines.append(_("Afterwards, choose Repair the school on each other computer to confirm this."))
+        return lines

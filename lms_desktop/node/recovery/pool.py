@@ -1,0 +1,317 @@
+"""Pools log entries and files from untrusted sources on disk, and replays the histories that they prove.
+
+An entry is kept only if it continues one that is already in the pool, so the pool is a tree that grows from
+the genesis. Anyone can grow a branch, because the hash chain has no key. A branch therefore counts only up to
+a seal by a machine that is a storage node in that very branch, and never because of its length.
+
+Everything here blocks, and must run on the thread that created the pool.
+"""
+
+import shutil
+import sqlite3
+import threading
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.blobs.reader import BlobReader
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.ledger.members import MachineRecord
+from lms_desktop.node.recovery.sources import read_object
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, is_timestamp_in_order
+from lms_desktop.protocol.repair import BATCH_BYTES, BATCH_ITEMS, History, Seal, batches
+from lms_desktop.school.courses.materials import material_manifests
+from lms_desktop.school.machines.lifecycle import get_school, list_epochs
+from lms_desktop.school.records import linked_blob_manifests
+from lms_desktop.school.rules import select_int
+from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
+from lms_desktop.school.year_archives import is_freed
+from lms_desktop.school.year_files import describe_stored_files, iter_needed_files, list_course_years
+from lms_desktop.trust.envelope import is_erased, next_head, payload_hash
+from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
+from lms_desktop.wire import WireError
+
+RESERVE_BYTES: Final = 100 * 10**6
+"""Disk space that the pool leaves to the running node."""
+MAX_NAMED_FILES: Final = 500
+_SCHEMA: Final = """
+PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF;
+CREATE TABLE entries (idx INTEGER, term, type, timestamp, payload, head BLOB UNIQUE, previous BLOB,
+    is_erased);
+CREATE INDEX entries_by_index ON entries (idx);
+CREATE TABLE branch (idx INTEGER PRIMARY KEY, head BLOB);
+CREATE TABLE erasures (history BLOB, idx INTEGER, head BLOB);
+CREATE TABLE wanted (hash BLOB, file BLOB, PRIMARY KEY (hash, file)) WITHOUT ROWID;
+CREATE TABLE collected (hash BLOB);
+CREATE INDEX wanted_by_file ON wanted (file);
+"""
+_ANCESTORS: Final = """
+WITH RECURSIVE ancestors (idx, head, previous) AS (
+    SELECT idx, head, previous FROM entries WHERE head = :head
+    UNION ALL SELECT e.idx, e.head, e.previous FROM ancestors a JOIN entries e ON e.head = a.previous
+    WHERE a.idx > :index)
+"""
+
+
+class RepairError(NodeError):
+    """A repair cannot continue. The school and the sources are unchanged."""
+
+    code = "repair_failed"
+
+
+class Pool:
+    """The pool in `folder`, which is inside a data folder. Setting `cancelled` interrupts long work.
+
+    Attributes:
+        storage, ledger: The branch that was replayed last. They become the machine's own in a new epoch.
+    """
+
+    def __init__(self, folder: Path, cluster_id: bytes, cancelled: threading.Event) -> None:
+        self.folder = folder
+        self._cancelled = cancelled
+        self._verdicts: dict[Seal, History | None] = {}
+        with ExitStack() as stack:
+            self._db = stack.enter_context(closing(sqlite3.connect(folder / "pool.db")))
+            self._db.executescript(_SCHEMA)
+            self.storage = stack.enter_context(closing(LogStorage.open(folder)))
+            self.ledger = stack.enter_context(
+                closing(Ledger(self.storage.db, self.storage, pinned=cluster_id))
+            )
+            self._own_files = stack.enter_context(closing(BlobReader(folder.parent / "blobs")))
+            self._new_files = stack.enter_context(closing(BlobStore(folder / "blobs")))
+            self.close = stack.pop_all().close
+
+    def check_can_continue(self) -> None:
+        """Raise `RepairError` if the repair was cancelled or the disk is nearly full."""
+        if self._cancelled.is_set():
+            raise RepairError(translatable("The repair was cancelled"))
+        if shutil.disk_usage(self.folder).free < RESERVE_BYTES:
+            raise RepairError(
+                translatable("There is not enough disk space for the repair"),
+                hint=translatable("Free some disk space and try again."),
+            )
+
+    # --- Entries ---
+
+    def last_index(self) -> int:
+        """Return the length of the longest branch."""
+        return select_int(self._db, "SELECT coalesce(max(idx), 0) FROM entries")
+
+    def size(self) -> int:
+        """Return the number of entries."""
+        return select_int(self._db, "SELECT coalesce(max(rowid), 0) FROM entries")
+
+    def contains(self, head: bytes, position: Seal | History | Entry) -> bool:
+        """Return whether the branch that ends at `head` passes through `position`."""
+        sql = f"{_ANCESTORS} SELECT head FROM ancestors WHERE idx = :index"
+        return (position.head,) in self._db.execute(sql, {"head": head, "index": position.index}).fetchall()
+
+    def complete(self, seals: Iterable[Seal]) -> list[Seal]:
+        """Return the seals whose whole log is in the pool, highest index first."""
+        return sorted(
+            (seal for seal in seals if self.contains(seal.head, seal)), key=lambda seal: -seal.index
+        )
+
+    def add_entries(self, entries: Sequence[Entry]) -> Entry | None:
+        """Keep the entries that continue a branch. Return the last one whose head is now in the pool.
+
+        A whole entry is preferred to its erased form, which has no signature. A real purge erases it again.
+        """
+        self.check_can_continue()
+        for entry in entries:
+            fields = entry.index, entry.term, entry.type, entry.timestamp
+            digest = payload_hash(entry.type, entry.payload)
+            sql = "SELECT head, term, timestamp FROM entries WHERE idx = ?"
+            parents = self._db.execute(sql, (entry.index - 1,)).fetchall()
+            for head, term, timestamp in parents if entry.index > 1 else [(ZERO_HEAD, 0, 0)]:
+                is_in_order = entry.term >= term and is_timestamp_in_order(
+                    entry.type, entry.timestamp, timestamp
+                )
+                if is_in_order and next_head(head, *fields, digest) == entry.head:
+                    self._db.execute(
+                        "INSERT INTO entries VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (head) DO UPDATE"
+                        " SET payload = excluded.payload, is_erased = excluded.is_erased WHERE is_erased",
+                        (*fields, entry.payload, entry.head, head, is_erased(entry.payload)),
+                    )
+        return next((entry for entry in reversed(entries) if self.contains(entry.head, entry)), None)
+
+    def replay(self, head: bytes) -> int | None:
+        """Make `ledger` the branch that ends at `head`. Return the first invalid entry's index, if any."""
+        storage = self.storage
+        ledger = self.ledger
+        is_sound = ledger.applied == storage.last_index and ledger.first_unverified_erasure() is None
+        if not (is_sound and self.contains(head, Seal(ledger.applied, ledger.head))):
+            storage.clear()
+            ledger.rebuild()
+            self._db.execute("DELETE FROM branch")
+        sql = f"{_ANCESTORS} INSERT OR IGNORE INTO branch SELECT idx, head FROM ancestors"
+        self._db.execute(sql, {"head": head, "index": ledger.applied})
+        sql = """SELECT b.idx, term, type, timestamp, payload, head FROM branch b JOIN entries USING (head)
+            WHERE b.idx > ? ORDER BY b.idx"""
+        entries = (Entry(*row) for row in self._db.execute(sql, (ledger.applied,)))
+        for batch in batches(entries, lambda entry: len(entry.payload)):
+            self.check_can_continue()
+            storage.write(HardState(term=batch[-1].term, commit=batch[-1].index), None, batch)
+        while ledger.applied < storage.last_index:
+            self.check_can_continue()
+            pending = storage.entries(ledger.applied + 1, ledger.applied + 1 + BATCH_ITEMS, BATCH_BYTES)
+            ledger.prepare(pending)
+            if not ledger.apply(pending) and not (ledger.blocked_index and ledger.is_scanning_for_purge):
+                break
+        storage.commit()
+        if ledger.outdated:  # An older seal must not win because this release cannot read the newer one.
+            raise RepairError(translatable(Alarm.OUTDATED.message), hint=translatable(Alarm.OUTDATED.remedy))
+        return ledger.first_unverified_erasure() or (None if ledger.head == head else ledger.applied + 1)
+
+    def head_at_time(self, until_ms: int) -> bytes:
+        """Return the head that the replayed branch had at a time. Raises `RepairError` before its start."""
+        sql = """SELECT head FROM branch WHERE idx < coalesce(
+            (SELECT min(b.idx) FROM branch b JOIN entries USING (head) WHERE timestamp > ?), idx + 1)
+            ORDER BY idx DESC LIMIT 1"""
+        row = self._db.execute(sql, (until_ms,)).fetchone()
+        if row is None:
+            raise RepairError(translatable("The school did not exist yet on that date"))
+        return bytes(row[0])
+
+    # --- Histories ---
+
+    def list_histories(self, seals: Iterable[Seal], excluded: Collection[int]) -> list[History]:
+        """Return the sealed histories that no other one continues.
+
+        A workstation's backup is listed too, but it never hides a history that a storage node sealed.
+        """
+        histories: list[History] = []
+        for seal in self.complete(seals):
+            end = self._without_no_ops(seal) if histories else seal
+            later = [history for history in histories if self.contains(history.head, end)]
+            if any(history.is_from_storage for history in later):
+                continue
+            if seal not in self._verdicts:
+                self._verdicts[seal] = self._verify(seal)
+            history = self._verdicts[seal]
+            if history and history.signer not in excluded and (history.is_from_storage or not later):
+                histories = [*(other for other in histories if other.head != history.head), history]
+        return histories
+
+    def _without_no_ops(self, seal: Seal) -> Seal:
+        """Leaders that lose their quorum leave different no-ops behind, which are no conflict."""
+        sql = "SELECT idx - 1, previous FROM entries WHERE head = ? AND type = ?"
+        while row := self._db.execute(sql, (seal.head, int(EntryType.NOOP))).fetchone():
+            seal = Seal(*row)
+        return seal
+
+    def _verify(self, seal: Seal) -> History | None:
+        ledger = self.ledger
+        if self.replay(seal.head) is not None:
+            return None
+        announcement = ledger.verify_announcement(seal.announcement)
+        for machine in ledger.machines():
+            if (
+                (announcement is not None and announcement.voter == machine.number)
+                or (machine.storage_node and seal.key == machine.curve_public)
+                or (machine.active and seal.key == machine.signing_public)
+            ):
+                erased = ledger.db.execute("SELECT ?, position FROM school_erased", (seal.head,))
+                self._db.executemany(
+                    "INSERT INTO erasures SELECT ?, idx, head FROM branch WHERE idx = ?", erased
+                )
+                return self._describe(machine)
+        return None
+
+    def _describe(self, signer: MachineRecord) -> History:
+        ledger = self.ledger
+        return History(
+            index=ledger.applied,
+            head=ledger.head,
+            timestamp=ledger.timestamp,
+            epoch=ledger.epoch,
+            signer=signer.number,
+            signer_name=signer.name,
+            is_from_storage=signer.storage_node,
+            repaired_at=list_epochs(ledger.db)[-1].timestamp if ledger.epoch > 1 else 0,
+            submissions=select_int(ledger.db, "SELECT count(*) FROM school_submissions"),
+            zone=get_school(ledger.db)[0].zone,
+        )
+
+    def undoes_erasure(self, other: History) -> bool:
+        """Return whether the replayed branch still holds, or lacks the purge of, what `other` erased."""
+        sql = "SELECT idx FROM erasures JOIN branch USING (idx, head) WHERE history = ?"
+        return not all(
+            self.ledger.db.execute("SELECT 1 FROM school_erased WHERE position = ?", row).fetchone()
+            for row in self._db.execute(sql, (other.head,))
+        )
+
+    # --- Files ---
+
+    def forget_files(self) -> None:
+        """Delete the collected files, because another choice of history may have erased some of them."""
+        self._new_files.delete_objects(
+            [digest for (digest,) in self._db.execute("SELECT hash FROM collected")]
+        )
+        self._db.executescript("DELETE FROM wanted; DELETE FROM collected")
+
+    def want_ledger_files(self) -> None:
+        """Start collecting the files of the replayed branch. Erased and freed files are not among them."""
+        db = self.ledger.db
+        files = {*material_manifests(db), *linked_blob_manifests(db)}
+        files.update(manifest for manifest, _position in encrypted_blob_manifests(db))
+        freed = {file for file in files if is_freed(db, file)}
+        for needed in iter_needed_files(db) if freed else ():
+            freed.difference_update(needed)
+        self.want_files(files - freed)
+
+    def want_files(self, files: Iterable[bytes]) -> None:
+        """Look for whatever this machine lacks of the files with these manifest hashes."""
+        for file in files:
+            self.check_can_continue()
+            raw = self._new_files.raw_manifest(file) or read_object(self._own_files, file)
+            lacking = [file]
+            if manifest_hash(raw) == file:
+                lacking = [digest for digest in Manifest.decode(raw).hashes if not self._has_chunk(digest)]
+            self._db.executemany(
+                "INSERT OR IGNORE INTO wanted VALUES (?, ?)", ((each, file) for each in lacking)
+            )
+
+    def _has_chunk(self, digest: bytes) -> bool:
+        return chunk_hash(self._new_files.chunk(digest) or read_object(self._own_files, digest)) == digest
+
+    def list_wanted(self, after: bytes) -> tuple[bytes, ...]:
+        """Return the next batch of missing manifests' and chunks' hashes."""
+        sql = "SELECT DISTINCT hash FROM wanted WHERE hash > ? ORDER BY hash LIMIT ?"
+        return tuple(digest for (digest,) in self._db.execute(sql, (after, BATCH_ITEMS)))
+
+    def add_objects(self, objects: Iterable[bytes]) -> None:
+        """Keep the manifests and chunks that are wanted. Raises `DiskFullError`."""
+        for data in objects:
+            sql = (
+                "SELECT hash FROM wanted WHERE hash = ? AND hash = file OR hash = ? AND hash <> file LIMIT 1"
+            )
+            file = manifest_hash(data)
+            for (digest,) in self._db.execute(sql, (file, chunk_hash(data))).fetchall():
+                with suppress(WireError):  # A modified app can submit a malformed manifest.
+                    if digest == file:
+                        self.want_files([self._new_files.put_manifest(data)])
+                    else:
+                        self._new_files.put_chunk(digest, data, essential=True)
+                    self._db.execute("DELETE FROM wanted WHERE hash = ?", (digest,))
+                    self._db.execute("INSERT INTO collected VALUES (?)", (digest,))
+
+    def list_missing_files(self) -> tuple[Text, ...]:
+        """Name the incomplete files by course, title and student, and count those that have no name."""
+        lines: list[Text] = []
+        named = set()
+        for course in list_course_years(self.ledger.db):
+            for file, title, student in describe_stored_files(self.ledger.db, course.course):
+                is_missing = self._db.execute("SELECT 1 FROM wanted WHERE file = ?", (file,)).fetchone()
+                if is_missing and len(lines) < MAX_NAMED_FILES:
+                    named.add(file)
+                    lines.append(" / ".join(filter(None, (course.title, title, student))))
+        if others := select_int(self._db, "SELECT count(DISTINCT file) FROM wanted") - len(named):
+            lines.append(translatable("Other files: {count}", count=others))
+        return tuple(lines)

@@ -1,0 +1,491 @@
+"""The node's side of Repair the school (ADR 0095).
+
+The app decrypts backups and holds people's keys. The node pools what the app sends with what it finds on its
+own disk and on other machines (`search`, `pool`), in a staging folder and on a thread of its own. The school
+keeps running and nothing changes until `FinishRepair`, so anyone at the computer may take the earlier steps.
+
+Finishing adds the missing files. If the school has no quorum, it also starts a new epoch (`installation`). If
+only this machine is out of step, it downloads the log again.
+"""
+
+import asyncio
+import sqlite3
+import threading
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec import Raw
+from msgspec.structs import replace
+
+from lms_desktop.errors import translatable
+from lms_desktop.node.backup.waiting import offer_waiting_changes
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.machine.identity import KEY_FILE, MachineIdentity, start_boot
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
+from lms_desktop.node.recovery import installation
+from lms_desktop.node.recovery.archive import schedule_resync
+from lms_desktop.node.recovery.notices import EpochNotifier
+from lms_desktop.node.recovery.pool import Pool, RepairError
+from lms_desktop.node.recovery.rebuild import RebuildCoordinator
+from lms_desktop.node.recovery.search import MAX_ROUNDS, Ask, Search
+from lms_desktop.node.recovery.sources import FolderSource, is_administrator_key, is_kit_key
+from lms_desktop.node.replication.gossip import Gossip
+from lms_desktop.node.transport.clients import RpcClient
+from lms_desktop.node.transport.cluster_file import ClusterInfo
+from lms_desktop.node.transport.sockets import Context
+from lms_desktop.protocol import repair
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.peers import Header, Peer
+from lms_desktop.protocol.repair import History, KeySignature, OtherMachine, RepairAction, RepairPlan, Seal
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.people import list_keys_by_username
+from lms_desktop.school.people.recovery_kit import registered_kit
+from lms_desktop.school.rules import get_principal, next_principal_id
+from lms_desktop.system import filesystem
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.genesis import FirstMachine
+from lms_desktop.trust.keyring import notice_keys
+from lms_desktop.trust.statements import recovery_statement, repair_approval_statement, repair_read_statement
+from lms_desktop.wire import encode
+
+OFFER_TIMEOUT_S: Final = 4.0
+READ_TIMEOUT_S: Final = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class RunningMember:
+    """The components of a cluster member that a repair uses."""
+
+    cluster: ClusterInfo
+    host: RaftHost
+    gossip: Gossip
+    store: BlobStore
+    source: FolderSource
+    notifier: EpochNotifier
+    rebuilder: RebuildCoordinator
+
+
+@dataclass(frozen=True, slots=True)
+class RepairSite:
+    """The machine on which a repair runs. Without a `context` it uses no network."""
+
+    folder: Path
+    identity: MachineIdentity
+    info: FirstMachine
+    member: RunningMember | None = None
+    context: Context | None = None
+    use_mdns: bool = False
+    clock: Clock = SYSTEM_CLOCK
+
+
+class RepairService:
+    """Runs one repair at a time. `locate` describes this machine, or raises if it may not repair."""
+
+    def __init__(self, locate: Callable[[bytes], RepairSite], restart_node: Callable[[], None]) -> None:
+        self._locate = locate
+        self._restart_node = restart_node
+        self._job: _Repair | None = None
+        self._lock = asyncio.Lock()
+
+    async def handle(self, request: repair.RepairRequest[Any]) -> Any:
+        """Take one step. Raises `NodeError`."""
+        if isinstance(request, repair.StartRepair):
+            return await self._start(request)
+        if isinstance(request, repair.CancelRepair):
+            self._require_job(request).cancelled.set()
+        async with self._lock:
+            job = self._require_job(request)
+            if isinstance(request, repair.FinishRepair):
+                if self._locate(job.cluster_id).member is not job.site.member:
+                    raise _changed_error()
+                action = await job.finish(request)
+                await self.close()
+                return None if action is RepairAction.ADD_FILES else self._restart_node()
+            if isinstance(request, repair.CancelRepair):
+                return await self.close()
+            return await job.steps[type(request)](request)
+
+    async def _start(self, request: repair.StartRepair) -> FirstMachine:
+        self._locate(request.cluster_id)
+        if self._job is not None:
+            self._job.cancelled.set()
+        async with self._lock:
+            await self.close()
+            self._job = _Repair(self._locate(request.cluster_id), request)
+            await self._job.open()
+            return self._job.site.info
+
+    def _require_job(self, request: repair.RepairRequest[Any]) -> "_Repair":
+        if self._job is None or self._job.token != request.token:
+            raise RepairError(
+                translatable("The repair was interrupted, or another one was started on this computer"),
+                hint=translatable("Search again."),
+            )
+        return self._job
+
+    async def close(self) -> None:
+        """Abandon the repair, unless it has been finished."""
+        job = self._job
+        self._job = None
+        if job is not None:
+            await job.close()
+
+
+class _Repair:
+    """One repair. Methods that are passed to `_run` use the pool, and never the running member."""
+
+    def __init__(self, site: RepairSite, request: repair.StartRepair) -> None:
+        self.site = site
+        self.token = request.token
+        self.cluster_id = request.cluster_id
+        self.cancelled = threading.Event()
+        self._folder = site.folder / installation.STAGING_FOLDER
+        self._thread = ThreadPoolExecutor(1, "repair")
+        self._storage = ExitStack()
+        self._connections = ExitStack()
+        self._identity = site.identity
+        self._grant: KeySignature | None = None
+        self._histories: Sequence[History] = ()
+        self._excluded: Sequence[int] = ()
+        self._plan: RepairPlan | None = None
+        self._goes_back = False
+        self._searched_from = self._own_position()
+        self.steps: dict[type, Callable[[Any], Awaitable[Any]]] = {
+            repair.AddBackupSeal: self._add_backup_seal,
+            repair.AddEntries: self._add_entries,
+            repair.SearchMachines: self._search_machines,
+            repair.ListHistories: self._list_histories,
+            repair.PlanRepair: self._plan_repair,
+            repair.AddSavedWork: lambda request: self._run(self._add_saved_work, request),
+            repair.ListWantedObjects: lambda request: self._run(self._pool.list_wanted, request.after),
+            repair.AddObjects: lambda request: self._run(self._pool.add_objects, request.objects),
+            repair.FetchObjects: lambda _: self._search.collect_objects(),
+            repair.ListMissingFiles: lambda _: self._run(self._pool.list_missing_files),
+        }
+
+    async def _run(self, function: Callable[..., Any], *arguments: object) -> Any:
+        try:
+            return await asyncio.get_running_loop().run_in_executor(self._thread, function, *arguments)
+        except (OSError, sqlite3.Error) as error:
+            raise RepairError(
+                translatable("The repair could not use this computer's disk ({reason})", reason=error),
+                hint=translatable("Free some disk space, or repair the school on another computer."),
+            ) from error
+
+    async def open(self) -> None:
+        self._storage.callback(installation.discard_unless_committed, self._folder)
+        await self._run(self._folder.mkdir, 0o700)
+        self._pool: Pool = await self._run(Pool, self._folder, self.cluster_id, self.cancelled)
+        self._storage.callback(self._pool.close)
+        self._search = Search(self._pool, self._run)
+
+    async def close(self) -> None:
+        self.cancelled.set()
+        self._connections.close()
+        closed = self._thread.submit(self._storage.close)
+        self._thread.shutdown(wait=False)
+        await asyncio.shield(asyncio.wrap_future(closed))
+
+    def _own_position(self) -> Seal | None:
+        member = self.site.member
+        return Seal(member.host.applied, member.host.ledger.head) if member and member.host.applied else None
+
+    # --- Searching ---
+
+    async def _add_backup_seal(self, request: repair.AddBackupSeal) -> Seal | None:
+        seal = replace(request.seal, announcement=None)
+        self._search.add_seal(seal)
+        complete = await self._run(self._pool.complete, [seal, *self._search.seals])
+        return next((known for known in complete if known.index < seal.index or known == seal), None)
+
+    async def _add_entries(self, request: repair.AddEntries) -> None:
+        await self._run(self._pool.add_entries, request.entries)
+
+    async def _search_machines(self, request: repair.SearchMachines) -> None:
+        self._plan = None
+        self._grant = request.grant
+        self._searched_from = self._own_position()
+        info = self.site.info
+        known: list[Peer] = []
+        if member := self.site.member:
+            own = Peer(info.curve_public, info.host, info.port, info.files_port)
+            await self._search.contact([own], self._connect)
+            known = [*member.host.transport.peers.values(), *member.notifier.announced]
+        for _round in range(MAX_ROUNDS):  # Each machine's log may name further machines.
+            await self._search.collect_entries()
+            count = len(self._search.sources)
+            if request.use_network:
+                machines = await self._run(self._pool.ledger.machines)
+                await self._contact([*known, *(each.peer for each in machines if each.guest_token is None)])
+            if count == len(self._search.sources):
+                break
+
+    async def _contact(self, peers: Sequence[Peer]) -> None:
+        await self._search.contact(peers, self._connect)
+        absent = [peer.curve_public for peer in peers if peer.curve_public not in self._search.sources]
+        if absent and self.site.use_mdns:
+            from lms_desktop.node.transport.discovery import discover_peers  # Import zeroconf lazily.
+
+            moved = await discover_peers(self.cluster_id, self.site.info.host, absent)
+            addresses = (Peer(key, peer.host, peer.port, peer.files_port) for key, peer in moved)
+            await self._search.contact(addresses, self._connect)
+
+    def _connect(self, peer: Peer) -> Ask:
+        identity = self.site.identity
+        member = self.site.member
+        statement = repair_read_statement(self.cluster_id, peer.curve_public)
+        reader = KeySignature(identity.signing.public, statement.sign(identity.signing))
+        if member is not None and peer.curve_public == identity.curve.public:
+            return lambda kind, *fields: member.source.answer(kind(reader, None, *fields))
+        assert self.site.context is not None
+        address = f"tcp://{peer.host}:{peer.files_port}"
+        client = RpcClient(self.site.context, notice_keys(self.cluster_id), peer.curve_public, address)
+        self._connections.callback(client.close)
+        header = Header(self.cluster_id, 0, 0, identity.incarnation, identity.boot, identity.nonce).frame()
+
+        def ask(kind: Callable[..., repair.SourceRequest[Any]], *fields: object) -> Awaitable[Any]:
+            timeout_s = READ_TIMEOUT_S if fields else OFFER_TIMEOUT_S
+            return client.request(header, kind(reader, self._grant, *fields), timeout_s)
+
+        return ask
+
+    async def _list_histories(self, request: repair.ListHistories) -> tuple[History, ...]:
+        self._plan = None
+        self._excluded = request.excluded
+        self._histories = await self._run(self._pool.list_histories, self._search.seals, request.excluded)
+        return tuple(self._histories)
+
+    # --- Planning ---
+
+    async def _plan_repair(self, request: repair.PlanRepair) -> RepairPlan:
+        self._plan = None
+        history = await self._run(self._replay_choice, request)
+        self._goes_back = history.head != request.head
+        action = await self._choose_action()
+        member = self.site.member
+        seen = [self._search.highest_index, *(member.gossip.verified_indexes().values() if member else ())]
+        epoch = 1 + max(member.cluster.epoch if member else 0, *(each.epoch for each in self._histories))
+        plan: RepairPlan = await self._run(
+            self._build_plan, request.username, history, action, epoch, max(seen)
+        )
+        self._plan = plan
+        return plan
+
+    def _replay_choice(self, request: repair.PlanRepair) -> History:
+        pool = self._pool
+        history = next((each for each in self._histories if each.head == request.head), None)
+        if history is None or pool.replay(history.head) is not None:
+            raise _changed_error()
+        if request.until is not None and pool.replay(pool.head_at_time(request.until)) is not None:
+            raise _erasure_error()
+        return replace(
+            history, index=pool.ledger.applied, head=pool.ledger.head, timestamp=pool.ledger.timestamp
+        )
+
+    async def _choose_action(self) -> RepairAction:
+        member = self.site.member
+        ledger = self._pool.ledger
+        await self._search.refresh_offers()
+        is_kept = await self._keeps(self._searched_from)
+        working = await self._run(self._working_machines, is_kept)
+        if self._goes_back or not working:
+            return RepairAction.NEW_EPOCH
+        if member is not None:
+            is_behind = member.cluster.epoch < ledger.epoch
+            alarms = member.host.alarms
+            if not is_behind and (
+                member.cluster.epoch_id != ledger.epoch_id or Alarm.MAJORITY_ROLLBACK in alarms
+            ):
+                return RepairAction.NEW_EPOCH  # There are two copies of the school, and both must follow.
+            if await self._run(self._own_number) is not None:
+                is_sound = member.source.is_sound and is_kept
+                return RepairAction.ADD_FILES if is_sound and not is_behind else RepairAction.FOLLOW
+        raise RepairError(
+            translatable("The school is working on {names}, without this computer", names=", ".join(working)),
+            hint=translatable(
+                "Add this computer with a new provisioning file. To add missing files, repair it there."
+            ),
+        )
+
+    async def _keeps(self, position: Seal | None) -> bool:
+        return position is None or bool(
+            await self._run(self._pool.contains, self._pool.ledger.head, position)
+        )
+
+    def _working_machines(self, includes_own: bool) -> list[str]:
+        """Name the storage nodes that have a quorum in the chosen history."""
+        ledger = self._pool.ledger
+        ignored = [*self._excluded, None if includes_own else self._own_number()]
+        names = []
+        for machine in ledger.machines():
+            source = self._search.sources.get(machine.curve_public)
+            is_trusted = machine.storage_node and machine.number not in ignored
+            if is_trusted and source and source.last and source.offer.is_working:
+                is_same_epoch = source.offer.epoch_id == ledger.epoch_id
+                if is_same_epoch and self._pool.contains(ledger.head, source.last):
+                    names.append(machine.name)
+        return names
+
+    def _own_number(self) -> int | None:
+        public = self.site.identity.signing.public
+        machines = self._pool.ledger.machines()
+        return next((each.number for each in machines if each.active and each.signing_public == public), None)
+
+    def _build_plan(
+        self, username: str, history: History, action: RepairAction, epoch: int, highest_index: int
+    ) -> RepairPlan:
+        pool = self._pool
+        db = pool.ledger.db
+        if action is RepairAction.NEW_EPOCH and any(map(pool.undoes_erasure, self._histories)):
+            raise _erasure_error()
+        number = self._own_number()
+        info = self._choose_identity()
+        stores_files = action is RepairAction.NEW_EPOCH or pool.ledger.is_storage_node(number or 0)
+        installation.discard_saved_work(self._folder)
+        pool.forget_files()
+        if stores_files:
+            pool.want_ledger_files()
+        people = list_keys_by_username(db, username)
+        kit = get_principal(db, registered_kit(db) or 0)
+        authors = [row.person for row in people] + ([kit.number] if kit else [])
+        return RepairPlan(
+            action=action,
+            school=get_school(db)[0].name,
+            genesis=pool.storage.entries(1, 2, 1)[0].payload,
+            history=history,
+            digest=pool.ledger.digest,
+            omitted=max(0, highest_index - history.index),
+            goes_back=self._goes_back,
+            stores_files=stores_files,
+            others=tuple(
+                OtherMachine(
+                    each.number,
+                    each.name,
+                    each.storage_node,
+                    has_answered=each.curve_public in self._search.sources,
+                    has_refused=each.curve_public in self._search.refused,
+                )
+                for each in pool.ledger.machines()
+                if each.active and each.guest_token is None and each.number != number
+            ),
+            epoch=epoch,
+            machine=number or next_principal_id(db),
+            info=info,
+            people=Raw(encode(people)),
+            kit=(kit.number, kit.public) if kit and kit.public else None,
+            proofs=tuple(
+                (
+                    author,
+                    recovery_statement(self.cluster_id, author, epoch, info).sign(self._identity.signing),
+                )
+                for author in authors
+            ),
+        )
+
+    def _choose_identity(self) -> FirstMachine:
+        """Keep this machine's keys, unless the chosen history has removed it, which is permanent."""
+        info = self.site.info
+        removed = [each.signing_public for each in self._pool.ledger.machines() if not each.active]
+        filesystem.remove(self._folder / KEY_FILE, missing_ok=True)
+        self._identity = start_boot(self._folder) if info.signing_public in removed else self.site.identity
+        return self._identity.describe(info.name, info.host, info.port, info.files_port)
+
+    def _add_saved_work(self, request: repair.AddSavedWork) -> int:
+        pool = self._pool
+        pool.check_can_continue()
+        withheld = 0
+        if request.is_waiting:
+            changes = offer_waiting_changes(self._folder, pool.ledger, request.content)
+            withheld = changes.withheld
+            pool.want_files(changes.blobs)
+        else:
+            for value, _times in installation.unerased_values(pool.ledger, request.content):
+                pool.want_files(value.blobs)
+        installation.stage_saved_work(self._folder, request)
+        return withheld
+
+    # --- Finishing ---
+
+    async def finish(self, request: repair.FinishRepair) -> RepairAction:
+        plan = self._plan
+        member = self.site.member
+        if plan is None:
+            raise _changed_error()
+        await self._authorise(plan, request.approval)
+        self._plan = None
+        cluster: ClusterInfo = await self._run(self._cluster_info, plan)
+        if plan.action is RepairAction.NEW_EPOCH:
+            position = self._own_position()
+            is_kept = await self._keeps(position)
+            has_advanced = not is_kept and position != self._searched_from and not self._goes_back
+            if has_advanced or await self._choose_action() is not plan.action:
+                raise _changed_error()
+            await self._run(self._start_epoch, request.envelope, cluster, is_kept and position is not None)
+            return plan.action
+        assert member is not None
+        await self._run(installation.move_files, self._folder, member.store)
+        if plan.action is RepairAction.FOLLOW and cluster.epoch == member.cluster.epoch:
+            await member.rebuilder.schedule_rebuild()
+        elif plan.action is RepairAction.FOLLOW:
+            schedule_resync(self.site.folder, cluster)
+        return plan.action
+
+    async def _authorise(self, plan: RepairPlan, approval: KeySignature) -> None:
+        """Require the chosen history's kit, or one of its administrators.
+
+        If that history omits records of this machine, the administrator must be one in those too. Otherwise a
+        former administrator could choose a history from before their dismissal.
+        """
+        db = self._pool.ledger.db
+        member = self.site.member
+        is_administrator = not self._goes_back and await self._run(is_administrator_key, db, approval.public)
+        if is_administrator and member is not None and not await self._keeps(self._own_position()):
+            is_administrator = False
+            with suppress(sqlite3.DatabaseError):
+                is_administrator = is_administrator_key(member.host.ledger.db, approval.public)
+        statement = repair_approval_statement(self.cluster_id, self.token, plan.info, plan.history.head)
+        is_allowed = is_administrator or await self._run(is_kit_key, db, approval.public)
+        if not (is_allowed and statement.is_signed_by(approval.public, approval.signature)):
+            raise RepairError(
+                translatable("This repair needs the recovery kit"),
+                hint=translatable("Enter the key of the kit that was in use at that time, and search again."),
+            )
+
+    def _cluster_info(self, plan: RepairPlan) -> ClusterInfo:
+        ledger = self._pool.ledger
+        sources = self._search.sources
+        peers = {
+            each.number: sources[each.curve_public].peer if each.curve_public in sources else each.peer
+            for each in ledger.machines()
+            if each.active and each.number != plan.machine
+        }
+        discovery = self.site.member is None or self.site.member.cluster.discovery
+        return ClusterInfo(self.cluster_id, ledger.epoch, plan.machine, peers, ledger.epoch_id, discovery)
+
+    def _start_epoch(self, raw: bytes, cluster: ClusterInfo, keeps_outbox: bool) -> None:
+        pool = self._pool
+        now_ms = self.site.clock.utc_ms()
+        installation.start_epoch(pool.storage, pool.ledger, self._identity, Envelope.parse(raw), now_ms)
+        pool.close()
+        installation.commit(self._folder, cluster, pool.ledger, keeps_outbox=keeps_outbox)
+
+
+def _changed_error() -> RepairError:
+    return RepairError(
+        translatable("The school has changed since the search"), hint=translatable("Search again.")
+    )
+
+
+def _erasure_error() -> RepairError:
+    return RepairError(
+        translatable("This would bring back data that has since been erased"),
+        hint=translatable(
+            "Choose the later records. To undo an erasure, use a new computer and an earlier backup, with "
+            "the other computers off."
+        ),
+    )

@@ -1,0 +1,244 @@
+"""The Repair the school dialog, which works with or without a school or a signed-in user."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+from zoneinfo import ZoneInfo
+
+from PySide6.QtCore import QDateTime
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
+
+from lms_desktop.client.machines import repair_summary as texts
+from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
+from lms_desktop.client.machines.repair_summary import RepairSummary
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _
+from lms_desktop.protocol.repair import History, RepairAction
+from lms_desktop.views.widgets import dialogs
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    escape_mnemonics,
+    hbox,
+    label,
+    named,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.date_field import DateField
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
+from lms_desktop.views.widgets.fields import RecoveryKeyEdit
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tasks import TaskScope
+
+
+class RepairDialog(Dialog):
+    """Asks for a key, searches, and shows one summary to confirm. It is accepted after the repair."""
+
+    def __init__(self, parent: QWidget, link: NodeClient, messages: Notifier) -> None:
+        super().__init__(parent, "repair", _("Repair the school"), _("&Search"), messages, width=640)
+        self._link = link
+        self._folders: list[Path] = []
+        self._repair: Repair | None = None
+        self._excluded: set[int] = set()
+        self._cleanup = TaskScope(messages)  # `tasks` ends with the dialog
+        self.summary: RepairSummary | None = None
+        self.lost: dict[int, QCheckBox] = {}
+        self._keys_page = self._build_keys_page()
+        self._page = self._keys_page
+        self._progress = label("", "muted", wrap=True)
+        self._progress.hide()
+        self._back = button(_("Bac&k"), "repair.back", on_click=self._show_keys_page)
+        self.footer.insertWidget(0, self._back)
+        self.add(self._keys_page)
+        self.add_status(self._progress)
+        self._back.hide()
+        self._next: Callable[[], Coroutine[Any, Any, None]] = self._search
+        self.rejected.connect(self._abandon)
+        self.tasks.start(self._list_sources())
+
+    def _build_keys_page(self) -> QWidget:
+        self._sources = label("", "muted", wrap=True)
+        self.key = RecoveryKeyEdit("repair.key")
+        self.username = named(QLineEdit(), "repair.username", _("Administrator username"))
+        self.passphrase = dialogs.secret_field("repair.passphrase", _("Administrator passphrase"))
+        self.go_back = check_box("repair.go_back", _("&Go back to a date, and undo everything after it"))
+        self.until = DateField("repair.until", _("Date and time"), "UTC", "yyyy-MM-dd HH:mm")
+        self.until.setDateTime(QDateTime.currentDateTime())
+        self.until.setEnabled(False)
+        self.go_back.toggled.connect(self.until.setEnabled)
+        choose = button(
+            _("Add a &folder ..."),
+            "repair.choose",
+            icon_name="open",
+            on_click=lambda: dialogs.choose_folder(self, _("Choose backup folder"), self.add_folder),
+        )
+        instructions = _(
+            "Turn on all the school's computers that are left, and plug in every backup drive. Nothing "
+            "changes until you confirm the summary."
+        )
+        layout = vbox(
+            label(instructions, wrap=True),
+            form_field(_("&Recovery key"), self.key, _("Printed on the recovery kit. Backups need it.")),
+            label(_("Without the kit, an administrator can repair from the computers alone."), wrap=True),
+            hbox(
+                form_field(_("Administrator &username"), self.username),
+                form_field(_("Administrator &passphrase"), self.passphrase),
+                gap=12,
+            ),
+            hbox(choose, self._sources, stretch=1),
+            hbox(self.go_back, self.until),
+            gap=12,
+        )
+        return wrap_layout(layout)
+
+    def add_folder(self, folder: Path) -> None:
+        """Search this folder as well as the removable drives."""
+        self._folders.append(folder)
+        self.tasks.start(self._list_sources())
+
+    async def _list_sources(self) -> list[Path]:
+        sources = list(dict.fromkeys([*await find_drives(), *self._folders]))
+        self._sources.setText(", ".join(map(str, sources)) or _("No backup drive was found."))
+        return sources
+
+    def submit(self) -> None:
+        """Take the current page's step."""
+        self._start(self._next)
+
+    def _start(self, step: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        async def work() -> None:
+            try:
+                await step()
+            except Exception:
+                self._show_keys_page()  # Every failure ends in searching again.
+                raise
+
+        self.error_banner.set_message("")
+        self._page.setEnabled(False)
+        self._back.setEnabled(False)
+        self.tasks.start(work(), key="work", busy=self.submit_button, on_error=self.show_error)
+
+    def _show_progress(self, text: str) -> None:
+        self._progress.setText(text)
+        self._progress.show()
+
+    def _show_keys_page(self) -> None:
+        self.summary = None
+        self._show_page(self._keys_page, _("&Search"), self._search)
+
+    def _show_page(self, page: QWidget, action: str, step: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self._page.hide()
+        if self._page is not self._keys_page:
+            self._page.deleteLater()
+        if page is not self._keys_page:
+            self.add(page)
+        self._page = page
+        self._next = step
+        page.show()
+        page.setEnabled(True)
+        self._back.setEnabled(True)
+        self._back.setVisible(page is not self._keys_page)
+        self._progress.hide()
+        relabel(self.submit_button, action)
+        (self.key if page is self._keys_page else self._back).setFocus()
+        self.fit_to_content()
+
+    async def _search(self) -> None:
+        if self.go_back.isChecked():
+            self.until.check()
+        keys = RepairKeys(self.key.text(), self.username.text(), self.passphrase.text())
+        self._repair = Repair.on_node(self._link, keys, await self._list_sources(), self._show_progress)
+        self.key.setEchoMode(QLineEdit.EchoMode.Password)  # It has no typo, and its owner may walk away now.
+        self._excluded.clear()
+        await self._repair.search((await self._link.hello()).cluster_id)
+        await self._choose_history()
+
+    async def _choose_history(self, *distrusted: int) -> None:
+        assert self._repair is not None
+        self._excluded.update(distrusted)
+        histories = await self._repair.list_histories(self._excluded)
+        if len(histories) == 1:
+            await self._prepare(histories[0])
+        else:
+            self.show_conflict(histories)
+
+    def show_conflict(self, histories: tuple[History, ...]) -> None:
+        """Ask which history to continue. None is preselected, because length proves nothing."""
+        choices = {}
+        for number, history in enumerate(histories):
+            text = texts.describe_history(history)
+            choices[history] = named(QRadioButton(escape_mnemonics(text)), f"repair.version.{number}", text)
+
+        async def proceed() -> None:
+            for history, choice in choices.items():
+                if choice.isChecked():
+                    await self._prepare(history)
+                    return
+            self.show_conflict(histories)
+            self.error_banner.set_message(_("Choose a version."), "danger")
+
+        page = wrap_layout(vbox(Banner(_(texts.CONFLICT_WARNING), "warning"), *choices.values(), gap=12))
+        self._show_page(page, _("&Continue"), proceed)
+
+    async def _prepare(self, history: History) -> None:
+        assert self._repair is not None
+        until_ms = None
+        if self.go_back.isChecked():
+            until = datetime.fromisoformat(self.until.dateTime().toString("yyyy-MM-dd HH:mm"))
+            until_ms = int(until.replace(tzinfo=ZoneInfo(history.zone)).timestamp() * 1000)
+        self.show_summary(await self._repair.prepare(history, until_ms))
+
+    def show_summary(self, summary: RepairSummary) -> None:
+        """Show what will be kept and what will be missing, and ask which absent computers are lost."""
+        self.summary = summary
+        history = summary.plan.history
+        headline, *details = summary.describe()
+        layout = vbox(Banner(headline, "accent"), label("\n".join(details), wrap=True), gap=10)
+        if summary.missing_files:
+            names = dialogs.text_edit(
+                "repair.missing", _("Missing files"), "\n".join(summary.missing_files), 80
+            )
+            names.setReadOnly(True)
+            names.setMaximumHeight(110)
+            layout.addWidget(label(_(texts.MISSING_FILES_WARNING), wrap=True))
+            layout.addWidget(names)
+        if summary.absent:
+            layout.addWidget(Banner(_(texts.ABSENT_WARNING), "warning"))
+        self.lost = {}
+        for machine in summary.absent:
+            text = _("“{name}” is lost for good: remove it").format(name=escape_mnemonics(machine.name))
+            is_distrusted = machine.number in self._excluded
+            self.lost[machine.number] = check_box(
+                f"repair.lost.{machine.number}", text, checked=is_distrusted
+            )
+            self.lost[machine.number].setEnabled(not is_distrusted)
+            layout.addWidget(self.lost[machine.number])
+        if summary.plan.action is not RepairAction.ADD_FILES and history.signer != summary.plan.machine:
+            distrust = button(
+                _("Was “{name}” stolen before that time? Ignore what it signed").format(
+                    name=escape_mnemonics(history.signer_name)
+                ),
+                "repair.distrust",
+                kind="link",
+                on_click=lambda: self._start(lambda: self._choose_history(history.signer)),
+            )
+            layout.addLayout(hbox(distrust, None))
+        self._show_page(wrap_layout(layout), _("R&epair"), lambda: self._finish(summary))
+
+    async def _finish(self, summary: RepairSummary) -> None:
+        assert self._repair is not None
+        lost = [number for number, box in self.lost.items() if box.isChecked()]
+        await self._repair.finish(self._link, summary.plan, lost)
+        hint = _("If no administrator can sign in, choose “First time here?”, then use the recovery kit.")
+        message = _("{school} has been repaired.").format(school=summary.plan.school)
+        self.messages.success(message, hint="" if self.username.text() else hint)
+        self.accept()
+
+    def _abandon(self) -> None:
+        if self._repair is not None:
+            self._cleanup.start(self._repair.cancel())
