@@ -259,7 +259,9 @@ async def _open_with_kits(session: Session, course: int, kits: Sequence[Recovery
     }
     course_chain, course_key = await _open_from_parent(session, course, kit_keys)
     newest = {0: course_key}
-    is_broken = course_chain.error is not None or len(course_chain.heads) > 1
+    # A forged repair silences the error, so also check that every key follows from the newest.
+    has_newest = course_key.generation in course_chain.keys
+    is_broken = course_chain.error is not None or len(course_chain.heads) > 1 or not has_newest
     current_groups = {row.group for row in await session.query(list_groups, course)}
     for row in await session.query(list_group_ids, course):
         chain, group_key = await _open_from_parent(session, row.group, course_chain.keys)
