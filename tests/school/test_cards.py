@@ -305,3 +305,10 @@ def test_another_years_course_corrects_only_the_grades_that_it_issued(form: Form
     form.close()
     form.accept(form.report(TermCorrection))
     assert form.reject(form.report(TermCorrection, student=form.room.bo)) is Outcome.NOT_TAUGHT_IN_TERM
+
+
+def test_a_card_that_names_a_report_is_not_the_students_copy_of_it(form: Form) -> None:
+    report = form.accept(form.report(course=form.group))
+    form.accept(form.card(report))
+    form.close()
+    form.accept(form.record(IssuedGrade.TYPE, course=form.group, parts=(report,)))

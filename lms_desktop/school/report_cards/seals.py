@@ -48,7 +48,7 @@ from lms_desktop.wire import Record
 REPORT_CARD: Final = "report-card"
 CODE_DIGITS: Final = 12
 
-CardCode = Annotated[int, Meta(ge=10 ** (CODE_DIGITS - 1), lt=10**CODE_DIGITS)]
+CardCode = Annotated[int, Meta(ge=10 ** (CODE_DIGITS - 1), le=10**CODE_DIGITS - 1)]
 
 
 class Seal(Record):

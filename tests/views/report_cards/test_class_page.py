@@ -10,12 +10,14 @@ from lms_desktop.client.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.people.people import set_active
 from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.report_cards.seals import WithdrawalReason, list_seals
 from lms_desktop.views.screen.page import Route
 from tests.support.report_cards import issue_all, release_all
 from tests.support.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.navigation import go
+from tests.views.report_cards.term_end import TermEnd
 
 
 def visible_tabs(actor: Actor) -> list[str]:
@@ -90,3 +92,33 @@ def test_a_teacher_removes_a_break_from_a_students_dates(open_app) -> None:
     omar.press("correct_dates.ok")
     omar.wait_until_closed("correct_dates")
     omar.wait_until(lambda: table.selected_row().days == [(first, None)])
+
+
+def test_a_card_is_withdrawn_with_a_reason_and_restored(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    end = TermEnd(open_app("A").sign_in("ines"), omar)
+    omar.run(release_all(end.staff, end.group, end.term))
+
+    def reasons() -> set[WithdrawalReason | None]:
+        return {seal.withdrawal for seal in omar.run(end.staff.query(list_seals, end.group))}
+
+    end.open_cards()
+    end.cards.table.selectRow(0)
+    omar.choose_menu_item("report_cards.selected", "report_cards.selected.withdraw")
+    omar.find("withdraw_cards.reason").setCurrentIndex(1)
+    omar.press("withdraw_cards.ok", settle=False)
+    omar.reauthenticate()
+    omar.wait_until_closed("withdraw_cards")
+    assert reasons() == {WithdrawalReason.NEW_SETTINGS, None}
+
+    omar.choose_menu_item("report_cards.selected", "report_cards.selected.removed")
+    table = omar.find("removed_items.table")
+    omar.wait_until(table.rows.rowCount)
+    omar.find("removed_items.search").setText("no such item")
+    assert not table.rows.rowCount()
+    omar.find("removed_items.search").setText("card")
+    table.selectRow(0)
+    omar.press("removed_items.ok", settle=False)
+    omar.reauthenticate()
+    omar.wait_until_closed("removed_items")
+    assert reasons() == {None}

@@ -30,8 +30,8 @@ FAULTS = {
         difference="totals of",
     ),
     "closed term accepts a late report": Fault(
-        "school/report_cards/term_reports.py",
-        "require(not is_term_closed(db, command.slot), Outcome.TERM_CLOSED)",
+        "school/records.py",
+        "raise RuleViolationError(Outcome.TERM_CLOSED)",
         "pass",
         seed=5,
         difference="a closed term accepted",
