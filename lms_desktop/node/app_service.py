@@ -306,7 +306,7 @@ class AppService:
         if archive_year_name(self._db, request.digest) is not None:
             return False
         others = set(self._ledger.storage_nodes()) - {self._host.machine}
-        return others.issubset(self._online()) and await self._swarm.is_lost(request.digest, others)
+        return others.issubset(self._online()) and await self._swarm.is_lost(request.digest, sorted(others))
 
     async def _is_still_stored(self, digest: bytes) -> bool:
         """Return whether a freed file can be opened, as when it was disputed before it could be deleted.

@@ -10,7 +10,7 @@ import contextlib
 import math
 import random
 import time
-from collections.abc import AsyncIterator, Callable, Collection
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from functools import partial
 
 from lms_desktop.errors import translatable
@@ -195,7 +195,7 @@ class Swarm:
         """Download a manifest even if it is stored here. Return None if none of `sources` supplies it."""
         return await self.selector.fetch_from_any(sources, partial(self._download_manifest, digest))
 
-    async def is_lost(self, digest: bytes, machines: Collection[int]) -> bool:
+    async def is_lost(self, digest: bytes, machines: Sequence[int]) -> bool:
         """Return whether part of a blob is neither here nor on `machines`. False if one does not answer."""
         if await asyncio.to_thread(self._store.complete_blobs, [digest]):
             return False

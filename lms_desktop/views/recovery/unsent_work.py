@@ -8,6 +8,7 @@ from PySide6.QtCore import QItemSelection, QItemSelectionModel
 from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.passphrases import open_earlier_keys, recover_earlier_work
@@ -240,9 +241,7 @@ class UnsentWorkDialog(Dialog):
             )
             await self._reload()
         if any(item.is_locked for item in self.table.rows.rows) and self.isVisible():
-            self.error_banner.set_message(
-                _("This passphrase did not open the work that is still locked."), "warning"
-            )
+            raise CannotDecryptError(_("This passphrase did not open the work that is still locked."))
 
     def _choose_folder(self) -> None:
         items = self.table.selected_rows()
