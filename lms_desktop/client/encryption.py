@@ -29,7 +29,7 @@ from lms_desktop.client.errors import (
     UntrustedKeyError,
     UpdateRequiredError,
 )
-from lms_desktop.client.key_chain import open_key_chain
+from lms_desktop.client.key_chain import KeyChain, open_key_chain
 from lms_desktop.client.link import Link, with_edits_of
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -356,7 +356,7 @@ def create_key_generation(
     staff: Mapping[int, Recipient],
     parent: Recipient,
     previous: EncryptionKey | None = None,
-    *,
+    *cut_off: EncryptionKey,
     author: SigningKey,
 ) -> KeyGeneration:
     """Generate a staff key pair for a course or group and wrap it for each staff member.
@@ -368,6 +368,7 @@ def create_key_generation(
         parent: Also receives the key: the school's recovery key for a course, the course key for a group.
         previous: The previous generation's key, which is wrapped under the new one.
         author: Signs the new public key for students' paired devices.
+        cut_off: A group's earlier keys that `previous` does not lead to. They are wrapped too.
     """
     course_key, key = CourseKey.create(cluster_id, owner, number)
     return KeyGeneration(
@@ -380,6 +381,7 @@ def create_key_generation(
         wrapped_for_parent=WrappedKey(parent.key, course_key.wrap(key, parent.public)),
         predecessor=None if previous is None else course_key.wrap_predecessor(key, previous),
         signature=course_key.sign(author),
+        recovered=course_key.wrap_recovered(key, cut_off) if cut_off else b"",
     )
 
 
@@ -515,7 +517,7 @@ class Decryptor:
     async def course_key(self, course: int, generation: int, group: int | None = None) -> EncryptionKey:
         """Return one generation of the staff key pair of a course, or of one of its groups."""
         if (group or course, generation) not in self._staff_keys:
-            await self._load_staff_keys(course, group)
+            await self.load_key_chain(course, group)
         key = self._staff_keys.get((group or course, generation))
         if key is None:
             raise CannotDecryptError(
@@ -760,7 +762,8 @@ class Decryptor:
                 str(error), hint=_("Contact your instructor or an administrator.")
             ) from error
 
-    async def _load_staff_keys(self, course: int, group: int | None) -> None:
+    async def load_key_chain(self, course: int, group: int | None) -> KeyChain:
+        """Open and cache every generation of a course or group key that the user can reach."""
         owner = group or course
         wrapped_keys = await self._link.query(list_staff_wrapped_keys, owner, self._person)
         generations = await self._link.query(list_key_generations, owner)
@@ -783,6 +786,7 @@ class Decryptor:
         if chain.error is not None and group is None:
             raise CannotDecryptError(str(chain.error), hint=_("Contact an administrator.")) from chain.error
         self._staff_keys.update({(owner, generation): key for generation, key in chain.keys.items()})
+        return chain
 
 
 def _wrap_item_keys(

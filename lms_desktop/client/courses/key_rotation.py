@@ -18,6 +18,7 @@ from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, 
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (
+    MAX_RECOVERED_GROUP_KEYS,
     CourseSetStaff,
     GroupKeyGeneration,
     GroupRow,
@@ -66,10 +67,11 @@ class KitApproval:
 
 @dataclass(frozen=True, slots=True)
 class NewestKey:
-    """The newest generation of a course or group key."""
+    """The newest generation of a course or group key, and the earlier keys that a forgery has `cut_off`."""
 
     generation: int
     key: EncryptionKey
+    cut_off: Sequence[EncryptionKey] = ()
 
 
 class _RotationLock(asyncio.Lock):
@@ -199,20 +201,21 @@ async def load_newest_keys(session: Session, course: int) -> dict[int, NewestKey
     generation = (await get_course(session, course)).generation
     newest = {0: NewestKey(generation, await session.decryptor.course_key(course, generation))}
     for row in await session.query(list_groups, course):
-        newest[row.group] = NewestKey(row.generation, await load_group_predecessor(session, course, row))
+        newest[row.group] = await load_group_predecessor(session, course, row)
     return newest
 
 
-async def load_group_predecessor(session: Session, course: int, group: GroupRow) -> EncryptionKey:
-    """Return the key that a group's next generation wraps. The caller must have opened the course key.
+async def load_group_predecessor(session: Session, course: int, group: GroupRow) -> NewestKey:
+    """Return the keys that a group's next generation wraps. The caller must have opened the course key.
 
     A random key stands in for one that does not open, which would otherwise block every rotation. Instructors
-    still reach the earlier generations through the course key.
+    reach the generations before a forged one through the course key, and pass them on to the assistants.
     """
-    try:
-        return await session.decryptor.course_key(course, group.generation, group.group)
-    except CannotDecryptError:
-        return EncryptionKey.generate()
+    chain = await session.decryptor.load_key_chain(course, group.group)
+    key = chain.keys.get(group.generation) or EncryptionKey.generate()
+    cut_off = [head for head in chain.heads if head.public != key.public]
+    # The oldest are kept, because a flood of forged generations comes after the genuine ones.
+    return NewestKey(group.generation, key, cut_off[-MAX_RECOVERED_GROUP_KEYS:])
 
 
 async def load_next_number(session: Session, previous: int) -> int:
@@ -266,6 +269,7 @@ async def _next_generation(
         holders,
         parent,
         previous.key,
+        *previous.cut_off,
         author=session.keys.signing,
     )
     return replace(created, keyless=tuple(row.person for row in members if row.person not in holders))

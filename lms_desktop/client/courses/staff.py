@@ -228,7 +228,14 @@ async def save_group(
     def build_command(command_id: CommandRef) -> Command:
         owner = command_id.reference if group is None else group.group
         generation = create_key_generation(
-            session.cluster_id, owner, number, recipients, parent_key, previous, author=session.keys.signing
+            session.cluster_id,
+            owner,
+            number,
+            recipients,
+            parent_key,
+            previous.key if previous else None,
+            *(previous.cut_off if previous else ()),
+            author=session.keys.signing,
         )
         group_id = None if group is None else group.group
         return CourseSetGroup(course, group_id, title, tuple(students), with_members(generation, assistants))
@@ -257,13 +264,15 @@ async def _rotate_group_key(
             members.append(person)
             if row.encryption and person in holders:
                 assistants[person] = Recipient(row.key, row.encryption)
+    previous = await load_group_predecessor(session, course_id, group)
     generation = create_key_generation(
         session.cluster_id,
         group.group,
         await load_next_number(session, group.generation),
         assistants,
         Recipient(course.number, course.public),
-        await load_group_predecessor(session, course_id, group),
+        previous.key,
+        *previous.cut_off,
         author=session.keys.signing,
     )
     return with_members(generation, members)

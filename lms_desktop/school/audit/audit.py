@@ -12,6 +12,7 @@ from msgspec import Meta
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
 from lms_desktop.school.audit.held_changes import IS_UNDECIDED_SQL
+from lms_desktop.school.courses.drafts import erase_drafts_of
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.home_access.devices import DeviceGrant, ended_grant_entries
@@ -233,6 +234,7 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     require_not_returned(db, command.person, command.departure)
     erased_forms = _require_erasable(command.entries, ctx)
     newly_erased = _erase_entries(db, erased_forms, ctx)
+    erase_drafts_of(db, newly_erased)
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())
     unschedule = "DELETE FROM school_scheduled_erasures WHERE position"
     execute_for_entries(db, unschedule, erased_forms)

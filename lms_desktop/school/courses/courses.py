@@ -57,7 +57,7 @@ from lms_desktop.school.years import (
     resolve_year,
     years_of_course,
 )
-from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.trust.primitives import AEAD_OVERHEAD, SEED_BYTES, is_valid_encryption_key
 from lms_desktop.wire import Count, Record
 
 Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
@@ -68,6 +68,10 @@ class StaffWrappedKey(Record):
 
     person: Number
     wrapped_key: WrappedKey
+
+
+MAX_RECOVERED_GROUP_KEYS = 8
+"""Per generation. If more are cut off, the next generations carry the rest."""
 
 
 class KeyGeneration(Record):
@@ -81,6 +85,7 @@ class KeyGeneration(Record):
         predecessor: The previous private key, encrypted under this one. None exactly when `number` is 1.
         signature: The author's `CourseKey.sign`. Only paired devices check it.
         keyless: Members who stay on the staff without this key, as after a reset.
+        recovered: A group's earlier keys that a forged generation cut off (`CourseKey.wrap_recovered`).
     """
 
     number: Number
@@ -90,6 +95,7 @@ class KeyGeneration(Record):
     predecessor: WrappedKeyBytes | None
     signature: Annotated[bytes, length_range(0, 64)] = b""
     keyless: Annotated[tuple[Number, ...], length_range(0, limits.MAX_STAFF)] = ()
+    recovered: Annotated[bytes, length_range(0, AEAD_OVERHEAD + MAX_RECOVERED_GROUP_KEYS * SEED_BYTES)] = b""
 
     @property
     def members(self) -> tuple[int, ...]:
@@ -474,6 +480,7 @@ def _add_generation(
         wrapped_for_parent=generation.wrapped_for_parent.ciphertext,
         predecessor=generation.predecessor,
         signature=generation.signature,
+        recovered=generation.recovered if group else b"",
         author=author,
         author_key=key_generation_of(db, author),
     )
@@ -836,7 +843,7 @@ class KeyGenerationRow(Row):
 
     Attributes:
         is_repaired: A `CourseRepairKeys` has accepted that this generation may not open its predecessor.
-        recovered: The ``recovered`` keys of the repair that created this generation, if one did.
+        recovered: The ``recovered`` keys of a group's generation, or of the repair that created a course's.
     """
 
     generation: int

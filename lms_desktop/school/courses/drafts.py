@@ -10,6 +10,7 @@ A quiz's draft holds its `QuizDefinition`, and its encrypted questions in place 
 and an exam's key are separate records, which are never wrapped for storage nodes.
 """
 
+from collections.abc import Collection
 from typing import Annotated, ClassVar, NamedTuple, Protocol
 
 from msgspec.structs import replace
@@ -37,6 +38,7 @@ from lms_desktop.school.encrypted_items import (
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import add_first_revision
 from lms_desktop.school.rules import (
@@ -45,6 +47,7 @@ from lms_desktop.school.rules import (
     PrincipalKind,
     RuleResult,
     RuleViolationError,
+    execute_for_entries,
     get_principal,
     insert,
     register_tables,
@@ -202,8 +205,16 @@ CREATE TABLE IF NOT EXISTS school_unpublished_assignments (
 );
 CREATE INDEX IF NOT EXISTS school_unpublished_assignments_successor
     ON school_unpublished_assignments (successor);
+CREATE TABLE IF NOT EXISTS school_draft_sources (
+    item INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    source INTEGER NOT NULL
+);
 """)
-"""An unpublished assignment's ``successor`` is the draft or assignment that it has since become."""
+"""An unpublished assignment's ``successor`` is the draft or assignment that it has since become.
+
+The ``source`` of a draft or published item is the one that it replaced.
+"""
 
 _WORK_ACTIVITY = """
     SELECT 1 FROM school_submissions WHERE assignment = :id
@@ -320,6 +331,8 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
     An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
     params = {"course": course, "old": old, "new": new}
+    if old is not None:  # A scheduled item has the ID of its draft, whose source it keeps.
+        db.execute("INSERT OR IGNORE INTO school_draft_sources VALUES (:new, :course, :old)", params)
     for table in ("school_current_tutor_settings", "school_tutor_settings", "school_overrides"):
         db.execute(
             f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", params
@@ -336,6 +349,20 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
     )
     db.execute("UPDATE school_unpublished_assignments SET successor = :new WHERE successor = :old", params)
     return int(row[0])
+
+
+def erase_drafts_of(db: Database, positions: Collection[int]) -> None:
+    """Schedule the erasure of the drafts that led to the items published at these log indexes."""
+    published = "SELECT revision FROM school_revisions WHERE position"
+    sql = """
+        WITH RECURSIVE earlier (item, course) AS (
+            SELECT item, course FROM school_draft_sources WHERE item = ?
+            UNION SELECT s.source, s.course FROM earlier JOIN school_draft_sources s USING (item, course))
+        SELECT i.position FROM earlier CROSS JOIN school_items i USING (item, course)
+        WHERE i.type = ? AND i.position NOT IN (SELECT position FROM school_erased)"""
+    for (item,) in execute_for_entries(db, published, positions):
+        for (position,) in db.execute(sql, (item, DraftContent.TYPE)).fetchall():
+            schedule_erasure(db, position)
 
 
 def find_assignment(db: Database, assignment: int) -> tuple[int, int] | None:

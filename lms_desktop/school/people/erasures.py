@@ -84,8 +84,8 @@ def require_written_after_erasure(db: Database, person: int, stamp: int) -> None
 def schedule_erasure(db: Database, index: int) -> None:
     """Queue a log entry for an automatic purge by the leader.
 
-    This is used for deleted scans, and for content that arrived too late to be listed in its person's
-    erasure.
+    This is used for deleted scans, the drafts of erased items, and content that arrived too late to be
+    listed in its person's erasure.
     """
     db.execute("INSERT OR IGNORE INTO school_scheduled_erasures VALUES (?)", (index,))
 

@@ -184,3 +184,33 @@ async def test_drafts_are_not_copied_under_an_exposed_key(classroom: Classroom) 
     assert await set_up_courses(omar) == []
     assert await count_readable_drafts(omar, new) == 1
     assert await count_readable_drafts(classroom.admin, new) == 0
+
+
+@pytest.mark.parametrize("opens", [False, True])
+@async_test
+async def test_a_new_assistant_opens_work_from_before_a_forged_group_key(
+    classroom: Classroom, opens: bool
+) -> None:
+    omar = classroom.instructor
+    mia = classroom.students[0]
+    thief = await add_colleague(classroom)
+    tom = await add_assistant(classroom)
+    await save_group(classroom, omar, [mia], [])
+    await paste(classroom, "18")
+    (group,) = await omar.query(list_groups, classroom.course)
+    wrong = EncryptionKey.generate()
+    parent = await thief.decryptor.staff_recipient(classroom.course)
+    if not opens:
+        parent = Recipient(parent.key, wrong.public)
+    forged = create_key_generation(
+        thief.cluster_id, group.group, group.generation + 1, {}, parent, wrong, author=thief.keys.signing
+    )
+    await thief.send(
+        CourseSetGroup(classroom.course, group.group, "Set 1", (mia.person.number,), forged), label=""
+    )
+    if opens:
+        await reset(classroom.admin, "nora")
+        await Rewrapper(omar).run()
+    await save_group(classroom, omar, [mia], [tom])
+    (grade,) = await omar.query(list_assignment_grades, classroom.assignment)
+    assert (await tom.decryptor.decrypt_as_staff(grade, GradeContent)).points == 1800

@@ -18,12 +18,14 @@ from lms_desktop.school.courses.drafts import (
     PublishSchedule,
     list_drafts,
     list_due_drafts,
+    list_removed_drafts,
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRead
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.erasures import scheduled_erasures
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.schema import Command
@@ -250,3 +252,35 @@ def test_unpublishing_never_orphans_data_about_a_student(classroom: Classroom, a
         classroom.world.accept(*ACTIVITIES[activity](classroom))
     unpublish = DraftSave(classroom.course, classroom.assignment, fake_encrypted_item())
     assert classroom.world.reject(classroom.instructor, unpublish) is Outcome.HAS_STUDENT_ACTIVITY
+
+
+@pytest.mark.parametrize("is_scheduled", [False, True])
+def test_erasing_an_item_erases_the_drafts_that_led_to_it(classroom: Classroom, is_scheduled: bool) -> None:
+    world = classroom.world
+    unrelated = save_draft(classroom)
+    save_draft(classroom, unrelated)
+    schedule = PublishSchedule(world.now, schedule_commitment(AssignmentPublish.KIND, ESSAY, NONCE), ())
+    last = save_draft(classroom, save_draft(classroom, save_draft(classroom)), schedule)
+    publish = AssignmentPublish(classroom.course, ESSAY, DraftReference(last, NONCE, bytes(32)))
+    world.accept(MACHINE_A if is_scheduled else classroom.instructor, publish)
+    entries = list(range(world.index - 3, world.index + 1))
+    world.accept(ADMIN, Purge((entries[1], entries[3]), "Asked for"))
+    assert scheduled_erasures(world.db) == [entries[0], entries[2]]
+    world.accept(MACHINE_A, Purge((entries[0], entries[2]), "Scheduled"))
+    assert [row.draft for row in list_removed_drafts(world.db, classroom.course)] == [unrelated]
+    assert replay_with_tombstones(world, entries).tables() == world.tables()
+
+
+@pytest.mark.parametrize("target", ["grade", "another course's draft"])
+def test_a_false_source_is_not_erased_with_an_item(classroom: Classroom, target: str) -> None:
+    world = classroom.world
+    teacher = classroom.instructor
+    if target == "grade":
+        source = world.draft_grade(teacher, classroom.assignment, classroom.ann)
+    else:
+        source = world.accept(teacher, DraftSave(world.add_course(teacher), None, fake_encrypted_item()))
+    draft = DraftReference(save_draft(classroom, source), NONCE, bytes(32))
+    draft_index = world.index
+    world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, draft))
+    world.accept(ADMIN, Purge((world.index,), "Asked for"))
+    assert scheduled_erasures(world.db) == [draft_index]

@@ -167,7 +167,8 @@ def test_posts_are_revealed_edited_and_locked(omar: Actor, mia: Actor) -> None:
     assert item is not None
     assert item.notice is not None
     mia.page.context.open_inbox_item(item)
-    mia.wait_until(lambda: mia.find("unsent_work.content").toPlainText().endswith("Too late"))
+    content = mia.find("unsent_work.content")
+    mia.wait_until(lambda: content.toPlainText().endswith("Too late"))
     mia.press("unsent_work.discard", settle=False)
     mia.press("discard_changes.ok", settle=False)
     mia.wait_until(lambda: not panel.discussion.unsent)

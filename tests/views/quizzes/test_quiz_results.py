@@ -17,7 +17,13 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.assessment.types.base import Evaluation
 from lms_desktop.assessment.types.short_answer import ShortAnswer
-from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
+from lms_desktop.client.courses.course import (
+    create_course,
+    edit_assignment,
+    enrol,
+    get_assignment,
+    list_courses,
+)
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -31,6 +37,7 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_grading_summaries
@@ -38,6 +45,7 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
+from tests.support.accounts import add_instructor, reset
 from tests.support.exams import EXAM, open_exam
 from tests.support.quiz_items import ITEMS, sample_quiz
 from tests.support.small_school.quizzes import seed_quizzes
@@ -471,3 +479,20 @@ def test_demo_has_a_practice_quiz_and_its_titles_fit_my_work(school, run, mia: S
     needed = table.fontMetrics().boundingRect(0, 0, width, 0, flags, row.content.title)
     assert needed.width() <= width
     assert needed.height() <= table.rowHeight(0)
+
+
+def test_start_exam_names_a_student_whose_key_another_teacher_may_know(
+    omar: Actor, mia: Session, school
+) -> None:
+    async def reset_in_another_course() -> None:
+        eve = await add_instructor(school, await open_session(school, "ines"), "eve")
+        club = (await create_course(eve, Course("Club", "", ""))).record_id
+        await enrol(eve, course=club, students=(mia.person.number,))
+        await school.first_sign_in(school.nodes[0], await reset(eve, "mia"))
+
+    name = mia.person.name
+    omar.run(reset_in_another_course())
+    publish(omar, "essay", settings=EXAM)
+    omar.press("monitor.start")
+    dialog = omar.dialog("start_exam")
+    omar.wait_until(lambda: f"{name} cannot open the exam" in omar.visible_text(dialog))
