@@ -53,6 +53,15 @@ class TermTotal(NamedTuple):
         return None if self.unreadable else self.total.percent
 
 
+def weigh_percentages(totals: Sequence[tuple[int | None, int]]) -> int | None:
+    """Return the weighted mean of the (percentage, weight) pairs that have a percentage, in hundredths."""
+    graded = [(percent, weight) for percent, weight in totals if percent is not None]
+    return to_percent(
+        sum(percent * weight for percent, weight in graded),
+        HUNDRED_PERCENT * sum(weight for _percent, weight in graded),
+    )
+
+
 def weigh_terms(
     scheme: GradingScheme, entries: Sequence[GradeEntry], terms: Sequence[TermTotal]
 ) -> CourseTotal:
@@ -66,11 +75,7 @@ def weigh_terms(
     for term, _weight in weighted:
         inside.update(zip(term.members, term.total.contributions, strict=True))
     parts = [inside.get(index) or _exclude(scheme, entry) for index, entry in enumerate(entries)]
-    graded = [(term.percent, weight) for term, weight in weighted if term.percent is not None]
-    percent = to_percent(
-        sum(percent * weight for percent, weight in graded),
-        HUNDRED_PERCENT * sum(weight for _percent, weight in graded),
-    )
+    percent = weigh_percentages([(term.percent, weight) for term, weight in weighted])
     totals = [term.total for term, _weight in weighted]
     categories = tuple(
         CategoryTotal(

@@ -30,6 +30,7 @@ from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
+from lms_desktop.client.report_cards.checklist import list_classes_without_cards
 from lms_desktop.client.report_cards.corrected_cards import list_cards_to_sign_again
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.rollover.course_setup import load_pending_copies
@@ -103,6 +104,7 @@ class InboxKind(StrEnum):
     MESSAGE = "message"
     REPORT_CARD = "report_card"
     CORRECTED_CARD = "corrected_card"
+    TERM_END = "term_end"
     REPLY = "reply"
     TOPIC_REPLY = "topic_reply"
     REPORTED_POSTS = "reported_posts"
@@ -181,6 +183,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *await _topic_review_items(session),
             *await _transfer_items(session),
             *await _corrected_card_items(session),
+            *await _term_end_items(session),
             *await _copy_course_items(session),
             *await _late_submission_items(
                 session, await session.query(list_late_submissions, session.person.number, accommodations)
@@ -385,6 +388,22 @@ async def _corrected_card_items(session: Session) -> list[InboxItem]:
             row.course,
         )
         for row in await list_cards_to_sign_again(session)
+    ]
+
+
+async def _term_end_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.TERM_END
+    title = _("Prepare the report cards for {term}")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.course, term.id),
+            title.format(term=term.name),
+            row.content.title,
+            number=term.id,
+            course=row.course,
+        )
+        for row, term in await list_classes_without_cards(session)
     ]
 
 

@@ -10,7 +10,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
-from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CatchUp, ListOutbox, OfflineFiles
 from tests.e2e.lab import Classroom, sign_in
 from tests.node.launcher import node_command
@@ -59,23 +59,27 @@ class Laptop:
         await eventually(is_delivered)
 
 
-@contextmanager
-def add_laptop(classroom: Classroom, *, is_firewalled: bool = False) -> Iterator[Laptop]:
-    """Join a laptop to a classroom. Only a one-node classroom can go offline through `Laptop`."""
-    school, admin = classroom.school, classroom.admin
+def create_laptop_node(school: DemoSchool, *, is_firewalled: bool = False) -> DemoNode:
+    """Return a laptop that is switched off. The caller must close it."""
     timeouts = replace(UNATTENDED, quorum_s=0.01)
     command = node_command(refuse_connections=True) if is_firewalled else school.nodes[0].command
     (node,) = create_demo_nodes(
         school.folder, ("laptop",), command=(*command, "--laptop", "on"), timeouts=timeouts
     )
+    return node
 
-    async def join() -> None:
-        await node.restart()
-        file = await machines.create_provisioning_file(admin, destination=school.folder / "join.json")
-        await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
 
-    with closing(node):
-        asyncio.run(join())
+async def join_laptop(node: DemoNode, school: DemoSchool, admin: Session) -> None:
+    await node.restart()
+    file = await machines.create_provisioning_file(admin, destination=school.folder / "join.json")
+    await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
+
+
+@contextmanager
+def add_laptop(classroom: Classroom, *, is_firewalled: bool = False) -> Iterator[Laptop]:
+    """Join a laptop to a classroom. Only a one-node classroom can go offline through `Laptop`."""
+    with closing(create_laptop_node(classroom.school, is_firewalled=is_firewalled)) as node:
+        asyncio.run(join_laptop(node, classroom.school, classroom.admin))
         yield Laptop(classroom, node)
 
 

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_HOLIDAYS, Holiday
 from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -319,6 +320,8 @@ async def finish_year(session: Session, year_id: int, *, finished: bool = True) 
         InvalidInputError: There is no quorum. Repeating the call is harmless.
         CommandRejectedError: The user is not an administrator.
     """
+    if finished:
+        await require_synced(session)
     await settle_outbox(session)
     await commit(session, await session.send(YearFinish(year_id, finished), label=_("School calendar")))
 

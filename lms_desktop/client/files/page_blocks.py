@@ -4,6 +4,7 @@ A page runs in the direction of the language of its labels, so build and typeset
 `locales.printout_language`. Text is escaped.
 """
 
+import re
 from collections.abc import Sequence
 from html import escape
 
@@ -13,6 +14,8 @@ from lms_desktop.documents.preview.messages import BlockPages, BlockPagesRequest
 from lms_desktop.i18n import _, is_right_to_left, override_language
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.bidi import is_paragraph_rtl, isolate
+
+_FONT_SIZE = re.compile(r"(<p [^>]*font-size: )([\d.]+)pt")
 
 
 def line(text: str, style: str = "", *, at_end: bool = False) -> str:
@@ -57,6 +60,11 @@ def row(*cells: str) -> str:
     """Return cells side by side in reading order. Qt itself never mirrors a table."""
     html = "".join(reversed(cells) if is_right_to_left() else cells)
     return f'<table width="100%" cellspacing="0" cellpadding="0"><tr>{html}</tr></table>'
+
+
+def enlarge(html: str, factor: float) -> str:
+    """Multiply the font sizes of a block's paragraphs. Its text is escaped, and so cannot match."""
+    return _FONT_SIZE.sub(lambda match: f"{match[1]}{float(match[2]) * factor:g}pt", html)
 
 
 async def typeset(

@@ -6,6 +6,7 @@ import io
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import render_grade_report, write_file
@@ -37,7 +38,7 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
 
     Raises:
         CannotDecryptError: One of the grades is unreadable, so the total would be wrong.
-        InvalidInputError: The total has a false zero.
+        InvalidInputError: The total has a false zero, or changes to the grades are waiting to sync.
     """
     assert not book.include_drafts
     if line.unreadable:
@@ -47,6 +48,7 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
             hint=_("Enter and release them again."),
         )
     require_no_false_zeros(book, [line])
+    await require_synced(session, [book.course.course])
     now = await session.now_ms()
     with printout_language(book.course.locale, session.school_locale):
         return await _render_and_sign(session, book, line, now)

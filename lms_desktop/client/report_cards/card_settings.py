@@ -100,9 +100,9 @@ def _sample_text(school: str, style: CardStyle, today: int, student: int) -> Car
     subjects = []
     for number, percent in enumerate(_SAMPLE_PERCENTAGES, 1):
         figures = TermFigures(ReportedTotal(percent - 600 * student), attendance=attendance)
-        marks = build_marks(style, number, [TermReport(0, figures, "", "")], shows_year=False)
+        marks = build_marks(style, number, {1: TermReport(0, figures, "", "")}, shows_year=False)
         subjects.append(CardSubject(f"{sample} {number}", sample, figures, "", sample, marks))
-    table = CardTable(style, (term,), sample, today + 14)
+    table = CardTable(style, (term,), (1,), sample if style.prints_roster_ids else "", today + 14)
     return CardText(
         school, sample, sample, term, today - 90, today, tuple(subjects), attendance, sample, table
     )

@@ -1,12 +1,13 @@
 """Completes a card's table with its means and position, and compares it with a signed card."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.report_cards.marks import class_mean, convert_grade, convert_total, weighted_mean
+from lms_desktop.client.report_cards.marks import class_mean, convert_grade, convert_total
+from lms_desktop.client.report_cards.results import card_results, term_mean, year_total
 from lms_desktop.school.report_cards.card_style import CardStyle
 from lms_desktop.school.report_cards.cards import (
     CardMark,
@@ -32,28 +33,63 @@ def report_mark(style: CardStyle, report: TermReport | None) -> CardMark:
 
 
 def build_marks(
-    style: CardStyle, course_id: int, reports: Sequence[TermReport | None], *, shows_year: bool
+    style: CardStyle, course_id: int, reports: Mapping[int, TermReport | None], *, shows_year: bool
 ) -> SubjectMarks:
-    """Return a subject's marks from its report in each of the table's terms. The card's own term is last."""
-    issued = [report for report in reports if report]
-    current = reports[-1]
+    """Return a subject's marks from its reports, which are keyed by term ID. The card's own term is last."""
+    issued = {term_id: report for term_id, report in reports.items() if report}
+    *_earlier, current = reports.values()
     year = CardMark()
     if shows_year and current:
-        year = convert_total(style, current.figures.year)
-    coefficient = issued[-1].coefficient if issued and style.uses_coefficients else DEFAULT_COEFFICIENT
-    return SubjectMarks(course_id, tuple(report_mark(style, report) for report in reports), year, coefficient)
+        year = convert_total(style, year_total(current, issued))
+    coefficients = tuple(
+        report.coefficient if report and style.uses_coefficients else DEFAULT_COEFFICIENT
+        for report in reports.values()
+    )
+    marks = tuple(report_mark(style, report) for report in reports.values())
+    return SubjectMarks(course_id, marks, year, coefficients)
 
 
 def table_rows(text: CardText) -> list[tuple[CardSubject, SubjectMarks]]:
-    """Return the rows of a card's table: this term's subjects, and then those of earlier terms only."""
-    subjects = (*text.subjects, *text.table.former_subjects)
-    return [(subject, subject.marks) for subject in subjects]
+    """Return each row of a card's table with its marks."""
+    return [(subject, subject.marks) for subject in text.all_subjects]
 
 
-def term_mean(text: CardText) -> CardMark:
-    """Return the mean of this term's marks."""
-    marks = [(own.current, own.coefficient) for _subject, own in table_rows(text)]
-    return weighted_mean(text.table.style, marks)
+def _find_numeric(texts: Iterable[CardText]) -> set[tuple[int, int]]:
+    """Return each (course ID, term index) in which some student of a class has a number."""
+    return {
+        (subject.marks.course, index)
+        for text in texts
+        for subject in text.all_subjects
+        for index, mark in enumerate(subject.marks.terms)
+        if mark.value is not None
+    }
+
+
+def find_gaps(texts: Mapping[int, CardText]) -> dict[int, list[CardSubject]]:
+    """Return the students of a class whose mean is incomplete, each with the subjects that it lacks.
+
+    Those are the subjects in which she was issued no number, although a classmate was. A subject that gives
+    everyone words, or has the coefficient 0, is in nobody's mean.
+    """
+    numeric = _find_numeric(texts.values())
+    gaps = defaultdict(list)
+    for student, text in texts.items():
+        for subject in text.subjects:
+            marks = subject.marks
+            counts = marks.coefficient and (marks.course, len(marks.terms) - 1) in numeric
+            if counts and subject.figures and marks.current.value is None:
+                gaps[student].append(subject)
+    return dict(gaps)
+
+
+def _flag_levels(subject: CardSubject, numeric: Collection[tuple[int, int]]) -> CardSubject:
+    """Set `CardMark.voids_mean` in a subject's row."""
+    marks = subject.marks
+    terms = tuple(
+        replace(mark, voids_mean=mark.is_level and (marks.course, index) in numeric)
+        for index, mark in enumerate(marks.terms)
+    )
+    return replace(subject, marks=replace(marks, terms=terms))
 
 
 def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[int, CardText]:
@@ -72,10 +108,12 @@ def add_class_figures(style: CardStyle, texts: Mapping[int, CardText]) -> dict[i
     shown = marks.keys() - incomplete if style.shows_class_means else set()
     class_means = {course_id: class_mean(style, marks[course_id]) for course_id in shown}
     positions = _rank(texts) if style.shows_position and not incomplete else {}
+    numeric = _find_numeric(texts.values())
     completed = {}
     for student, text in texts.items():
-        subjects = tuple(_with_class_mean(subject, class_means) for subject in text.subjects)
-        table = replace(text.table, position=positions.get(student))
+        subjects = tuple(_with_class_mean(_flag_levels(each, numeric), class_means) for each in text.subjects)
+        former = tuple(_flag_levels(each, numeric) for each in text.table.former_subjects)
+        table = replace(text.table, position=positions.get(student), former_subjects=former)
         completed[student] = replace(text, subjects=subjects, table=table)
     return completed
 
@@ -86,8 +124,9 @@ def _with_class_mean(subject: CardSubject, means: Mapping[int, CardMark]) -> Car
 
 
 def _rank(texts: Mapping[int, CardText]) -> dict[int, CardPosition]:
-    """Rank the printed means by standard competition ranking (1, 2, 2, 4)."""
-    means = {student: term_mean(text).value for student, text in texts.items()}
+    """Rank the complete means by standard competition ranking (1, 2, 2, 4)."""
+    gaps = find_gaps(texts)
+    means = {student: term_mean(text).value for student, text in texts.items() if student not in gaps}
     descending = sorted((mean for mean in means.values() if mean is not None), reverse=True)
     if len(descending) < MIN_RANKED_STUDENTS:
         return {}
@@ -104,12 +143,21 @@ def issued_content(subject: CardSubject | TermReport) -> object:
 
 
 def has_same_grades(signed: CardText, current: Iterable[CardSubject | TermReport]) -> bool:
-    """Return whether a card has exactly the `current` grades. In a closed term, nothing else matters."""
+    """Return whether a card has exactly the `current` grades."""
 
     def grades(subjects: Iterable[CardSubject | TermReport]) -> Counter[object]:
         return Counter(issued_content(subject) for subject in subjects if subject.figures)
 
     return grades(signed.subjects) == grades(current)
+
+
+def lacks_correction(signed: CardText, term_id: int, course_id: int, correction: TermReport) -> bool:
+    """Return whether a card shows a term with another mark than a correction gave it."""
+    column = card_results(signed).terms.get(term_id)
+    if column is None:
+        return False
+    printed = column.marks.get(course_id, CardMark())
+    return replace(printed, voids_mean=False) != report_mark(signed.table.style, correction)
 
 
 def has_same_table(signed: CardText, current: CardText, other_class_terms: Collection[int] = ()) -> bool:
@@ -132,12 +180,16 @@ def _shown_terms(text: CardText) -> set[int]:
 
 
 def _marks_without(text: CardText, term_indexes: Collection[int]) -> set[SubjectMarks]:
-    """Return a card's rows without these terms. Rows that are left blank by that are dropped."""
+    """Return a card's rows without these terms, and without the year's total, which depends on them."""
+    if not term_indexes:
+        return {subject.marks for subject in text.all_subjects}
+    kept = [index for index in range(len(text.table.terms)) if index not in term_indexes]
     rows = set()
     for subject, marks in table_rows(text):
-        kept = tuple(mark for index, mark in enumerate(marks.terms) if index not in term_indexes)
-        if not term_indexes or subject.figures or any(mark != CardMark() for mark in kept):
-            rows.add(replace(marks, terms=kept))
+        terms = tuple(marks.terms[index] for index in kept)
+        coefficients = tuple(marks.coefficients[index] for index in kept)
+        if subject.figures or not all(mark.is_blank for mark in terms):
+            rows.add(replace(marks, terms=terms, coefficients=coefficients, year=CardMark()))
     return rows
 
 
@@ -192,7 +244,8 @@ def keep_class_means(signed: CardText, current: CardText, new_grades: Counter[in
 def apply_corrections(signed: CardText, current: CardText) -> CardText:
     """Return a closed term's card with the current grades and comment, but its own names and attendance.
 
-    It also keeps its class means, because a change in them would reveal a classmate's correction.
+    It also keeps its class means, because a change in them would reveal a classmate's correction. It keeps
+    its position, because the classmates' cards keep theirs, and two cards must not claim one place.
     """
     means = _signed_class_means(signed, current)
     subjects = []
@@ -204,6 +257,19 @@ def apply_corrections(signed: CardText, current: CardText) -> CardText:
             subjects.append(subject)
     subjects.sort(key=lambda subject: fold_text(subject.title))
     table = replace(
-        current.table, student_number=signed.table.student_number, next_term=signed.table.next_term
+        current.table,
+        student_number=signed.table.student_number,
+        username=signed.table.username,
+        next_term=signed.table.next_term,
+        position=_corrected_position(signed, current),
     )
     return replace(signed, subjects=tuple(subjects), comment=current.comment, table=table)
+
+
+def _corrected_position(signed: CardText, current: CardText) -> CardPosition | None:
+    if any(subject.figures is None for subject in signed.subjects):
+        return current.table.position  # The class could not be ranked while this grade was missing.
+    numeric = {subject.marks.course for subject in signed.subjects if subject.marks.current.value is not None}
+    marks = [subject.marks for subject in current.subjects if subject.marks.course in numeric]
+    has_new_gap = any(own.coefficient and own.current.value is None for own in marks)
+    return None if has_new_gap else signed.table.position

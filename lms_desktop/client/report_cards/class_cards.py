@@ -26,6 +26,7 @@ from lms_desktop.client.report_cards.tutor_groups import (
     load_days_in_class,
     load_tutees,
 )
+from lms_desktop.client.report_cards.wording import describe_gaps
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
@@ -47,6 +48,7 @@ from lms_desktop.school.report_cards.seals import SealRow
 from lms_desktop.school.report_cards.term_reports import (
     MAX_COMMENT_LENGTH,
     AttendanceCounts,
+    TermCorrection,
     TermReport,
     TutorComment,
     list_expected_reports,
@@ -140,6 +142,7 @@ class EarlierTerm:
         unreadable: Those of them whose reports the user cannot decrypt.
     """
 
+    term_id: int
     name: str
     cells: Mapping[int, Mapping[int, SubjectCell]]
     titles: Mapping[int, str]
@@ -164,6 +167,7 @@ class CardLayout:
     earlier: tuple[EarlierTerm, ...]
     next_term: int | None
     shows_year: bool
+    is_year_end: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,11 +199,25 @@ class CardSheet:
     is_closed: bool
     mark_changes: tuple[MarkChange, ...]
 
+    @property
+    def course_ids(self) -> list[int]:
+        """The tutor group and its subjects, from which the cards take their figures."""
+        return [self.course.course, *self.subjects]
+
     def is_final(self, line: CardLine) -> bool:
         """Return whether a student's card stays as it is until a teacher corrects one of its grades."""
         if not (self.is_closed and line.card and line.is_sealed):
             return False
-        return card_table.has_same_grades(line.card.content.text, self._texts[line.student].subjects)
+        signed = line.card.content.text
+        has_earlier_resit = any(
+            card_table.lacks_correction(signed, term.term_id, course_id, cell.report)
+            for term in self.layout.earlier
+            for course_id, cell in term.cells.get(line.student, {}).items()
+            if isinstance(cell.report, TermCorrection) and cell.issued_at >= line.card.row.timestamp
+        )
+        return not has_earlier_resit and card_table.has_same_grades(
+            signed, self._texts[line.student].subjects
+        )
 
     def comment(self, line: CardLine) -> ReportText:
         """Return the tutor's comment as it is typed."""
@@ -234,7 +252,8 @@ class CardSheet:
         layout = self.layout
         cell = line.cells.get(course_id, SubjectCell())
         report = cell.report
-        reports = [*(term.report(line.student, course_id) for term in layout.earlier), report]
+        reports = {term.term_id: term.report(line.student, course_id) for term in layout.earlier}
+        reports[self.term.id] = report
         marks = card_table.build_marks(layout.style, course_id, reports, shows_year=layout.shows_year)
         if report is None:
             return CardSubject(title, teachers, None, "", "", marks)
@@ -256,7 +275,11 @@ class CardSheet:
         table = CardTable(
             style=self.layout.style,
             terms=(*(term.name for term in self.layout.earlier), self.term.name),
-            student_number=roster_id or line.tutee.username,
+            term_ids=(*(term.term_id for term in self.layout.earlier), self.term.id),
+            student_number=roster_id,
+            username=line.tutee.username,
+            year=self.term.year,
+            is_year_end=self.layout.is_year_end,
             next_term=self.layout.next_term,
             former_subjects=tuple(former.values())[:MAX_SUBJECTS],
         )
@@ -325,6 +348,13 @@ class CardSheet:
             "blank on cards that you sign. To include them, ask the records keeper to sign instead."
         )
         return text.format(names=summarize_names(names)) if names else ""
+
+    def describe_incomplete_means(self, lines: Sequence[CardLine]) -> list[str]:
+        """Return a sentence for each of these students whose mean lacks a mark that classmates have."""
+        members = {line.student: self._texts[line.student] for line in self.lines if line.can_sign}
+        gaps = card_table.find_gaps(members)
+        students = [line.student for line in lines if line.student in gaps]
+        return [describe_gaps(members[student], gaps[student]) for student in students]
 
     def count_missing(self, course: int) -> int:
         """Return for how many current students a course's grade is missing."""
@@ -554,7 +584,7 @@ async def _load_earlier_term(
         else:
             cells[student] |= {key: cell for key, cell in other_cells[student].items() if cell.report}
             titles |= other_titles
-    return EarlierTerm(term.name, cells, titles, frozenset(moved), frozenset(unreadable))
+    return EarlierTerm(term.id, term.name, cells, titles, frozenset(moved), frozenset(unreadable))
 
 
 async def _load_layout(session: Session, course_id: int, term: SchoolTerm, students: set[int]) -> CardLayout:
@@ -572,6 +602,7 @@ async def _load_layout(session: Session, course_id: int, term: SchoolTerm, stude
         earlier=tuple(earlier),
         next_term=next((other.first for other in terms if other.first > term.last), None),
         shows_year=bool(before) or len(same_year) == 1,
+        is_year_end=all(other.first <= term.last for other in same_year),
     )
 
 

@@ -1,11 +1,16 @@
 """Closes terms, and says beforehand what is unfinished."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import suppress
 
 from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
-from lms_desktop.client.report_cards.figures import term_end
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.report_cards.figures import load_figures, term_end
+from lms_desktop.client.report_cards.unresolved import UnresolvedWork
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -21,11 +26,13 @@ async def close_terms(session: Session, terms: Sequence[SchoolTerm]) -> None:
 
     Raises:
         SchoolOfflineError: There is no quorum.
+        InvalidInputError: Changes to grades are waiting to sync.
         CommandRejectedError: The user is not an administrator.
     """
     closed = await load_closed_terms(session)
     term_ids = tuple(term.id for term in terms if term.id not in closed and not term.deleted)
     if term_ids:
+        await require_synced(session)
         await require_online(session)
         await commit(session, await session.send(TermClose(term_ids), label=_("Close term")))
 
@@ -57,3 +64,23 @@ async def count_unissued(session: Session, term: SchoolTerm) -> Counter[str]:
             if row.course not in skipped and (row.student, row.course) not in issued
         )
     return counts
+
+
+async def load_unresolved(
+    session: Session,
+    term: SchoolTerm,
+    course_ids: Collection[int] | None = None,
+    students: Collection[int] | None = None,
+) -> list[UnresolvedWork]:
+    """Return a term's draft grades and other unresolved work, in the courses that the user can read.
+
+    Args:
+        course_ids: By default, all courses that are not archived.
+        students: By default, all of their students.
+    """
+    unresolved: list[UnresolvedWork] = []
+    for row in await list_courses(session, archived=course_ids is not None):
+        if row.is_staff and not row.is_class_page and (course_ids is None or row.course in course_ids):
+            with suppress(CannotDecryptError):
+                unresolved += (await load_figures(session, course=row.course, term=term)).unresolved
+    return [work for work in unresolved if students is None or work.student in students]

@@ -3,7 +3,7 @@
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.records import decrypt_records
-from lms_desktop.client.report_cards.card_table import has_same_grades
+from lms_desktop.client.report_cards.card_table import has_same_grades, lacks_correction
 from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.session import Session
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -16,6 +16,7 @@ from lms_desktop.school.report_cards.cards import (
 )
 from lms_desktop.school.report_cards.seals import SealRow
 from lms_desktop.school.report_cards.term_reports import (
+    TermCorrection,
     TermReport,
     list_received_reports,
     list_reported_terms,
@@ -28,7 +29,27 @@ async def list_cards_to_sign_again(session: Session) -> list[CorrectedCardRow]:
     A correction can repeat the old grade. Its card is left out, because it cannot be signed again.
     """
     rows = await session.query(list_corrected_cards, session.person.number)
-    return [row for row in rows if await has_other_grades(session, row)]
+    return [
+        row
+        for row in rows
+        if await has_other_grades(session, row) or await _lacks_earlier_resit(session, row)
+    ]
+
+
+async def _lacks_earlier_resit(session: Session, row: CorrectedCardRow) -> bool:
+    for card in await decrypt_records(session, await session.query(get_records, (row.item,)), ReportCard):
+        if not isinstance(card, ReportCard):
+            continue
+        for term_id in card.text.table.term_ids[:-1]:
+            received = await session.query(list_received_reports, row.course, term_id)
+            records = await session.query(get_records, tuple(each.item for each in received), row.course)
+            own = [record for record in records if record.student == row.student]
+            for record, report in zip(own, await decrypt_reports(session, own), strict=True):
+                if isinstance(report, TermCorrection) and lacks_correction(
+                    card.text, term_id, record.course, report
+                ):
+                    return True
+    return False
 
 
 async def has_other_grades(session: Session, row: CorrectedCardRow | SealRow) -> bool:

@@ -34,6 +34,9 @@ from lms_desktop.school.report_cards.term_reports import (
     ReportedTotal,
     TermFigures,
     TermReport,
+    YearBasis,
+    YearMethod,
+    YearTerm,
 )
 
 MAX_NAMED_CHANGES = 6
@@ -78,6 +81,23 @@ class CourseFigures:
             issued = IssuedTotal(self.term.id, typed_total.percent)
             percent = total_line(book, line._replace(issued_totals=(*line.issued_totals, issued))).percent
         return structs.replace(figures, year=ReportedTotal(percent, book.scheme.scale_label(percent)))
+
+    def year_basis(self, student: int, typed_total: ReportedTotal | None) -> YearBasis:
+        """Return how the year's total of `with_override` depends on the earlier terms."""
+        book = self.year_book
+        line = next((line for line in book.lines if line.student == student), None)
+        if line is None or self.term not in book.terms:
+            return YearBasis()
+        method = YearMethod.TERMS if book.is_weighted_by_term else YearMethod.WORK
+        if line.override is not None or (typed_total is not None and typed_total.percent is None):
+            method = YearMethod.FIXED
+        earlier = []
+        for term, total in zip(book.terms, line.terms, strict=True):
+            if term.last < self.term.first:
+                percent = total.percent if book.is_weighted_by_term else total.total.percent
+                earlier.append(YearTerm(term.id, book.scheme.term_weight(term.id) or 0, percent))
+        weight = book.scheme.term_weight(self.term.id) or 0
+        return YearBasis(method, weight, tuple(earlier), book.scheme.scale)
 
     def last_release(self, student: int) -> int:
         """Return when one of the term's grades was last released to a student (Unix ms), or 0."""

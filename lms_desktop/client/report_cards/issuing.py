@@ -8,12 +8,14 @@ from enum import Enum, auto
 from msgspec.structs import astuple, replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
     LoadedRecord,
     delete_versions,
@@ -173,7 +175,8 @@ class TermSheet:
             raise InvalidInputError(_("The grade is too long."), hint=_("Shorten it."))
         typed_total = self.typed_total(line, text.override)
         figures = self.figures.with_override(line.student, line.figures or TermFigures(), typed_total)
-        return TermReport(line.tutee.tutor_group, figures, *text, typed_total, self.coefficient)
+        basis = self.figures.year_basis(line.student, typed_total)
+        return TermReport(line.tutee.tutor_group, figures, *text, typed_total, self.coefficient, basis)
 
     def calculated_grade(self, line: TermLine) -> str:
         """Return a student's current total on the school's scale, or ""."""
@@ -447,14 +450,34 @@ async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[Term
     In a closed term, only a grade that was never issued can be, and it is recorded as a correction.
 
     Raises:
-        InvalidInputError: One of them has an obstacle. Nothing was issued.
+        InvalidInputError: One of them has an obstacle, or their marks have changed or are waiting to sync.
+            Nothing was issued.
     """
     reports = [_build_report(sheet, line) for line in lines]
+    await _require_current(session, sheet, lines)
     for line in lines:
         if sheet.drafts.rival(line.student):
             await sheet.drafts.resolve(line.student, sheet.text(line))
     await sheet.drafts.save()
     return await _send_reports(session, sheet, list(zip(lines, reports, strict=True)))
+
+
+@reads_committed
+async def _require_current(session: Session, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
+    """Refuse while changes wait, and if they have synced or been rejected since `sheet` was loaded."""
+    await require_synced(session, [sheet.course.course], issued_term_id=sheet.term.id)
+    if not sheet.is_closed and sheet.term.id in await load_closed_terms(session):
+        return  # The ledger will reject the reports, and say that the term is closed.
+    current = await load_figures(session, course=sheet.course.course, term=sheet.term)
+    for line in lines:
+        unresolved = {work.item.id for work in current.unresolved if work.student == line.student}
+        unseen = unresolved - {work.item.id for work in line.unresolved}
+        if unseen or current.students.get(line.student) != line.figures:
+            raise InvalidInputError(
+                _("This student's grades or attendance have just changed."),
+                location=line.tutee.name,
+                hint=_("Go back to Term grades, check them and try again."),
+            )
 
 
 def _build_report(sheet: TermSheet, line: TermLine) -> TermReport:
@@ -502,6 +525,7 @@ async def correct_grade(
     reason = clean_line(reason)
     if not 0 < len(reason) <= MAX_REASON_LENGTH:
         raise InvalidInputError(_("Give a short reason for the correction, such as “August resit”."))
+    await _require_current(session, sheet, [line])
     shown = sheet.text(line)
     text = ReportText(
         shown.override if grade is None else grade, shown.comment if comment is None else comment

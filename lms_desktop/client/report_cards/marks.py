@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.gradebook.book import MAX_OVERRIDE
@@ -100,14 +102,19 @@ def convert_grade(
     if typed_total is None:
         return convert_total(style, calculated)
     if typed_total.label == override:
-        return _word_mark(style, override)
+        mark = _word_mark(style, override)
+        return replace(mark, is_level=mark.value is None and typed_total.percent is not None)
     return convert_total(style, typed_total)
 
 
 def weighted_mean(style: CardStyle, marks: Iterable[tuple[CardMark, int]]) -> CardMark:
-    """Return the mean of (mark, coefficient) pairs to two decimals. Words and blanks are left out."""
-    counted = [(mark.value, weight) for mark, weight in marks if mark.value is not None and weight]
-    if not counted:
+    """Return the mean of (mark, coefficient) pairs to two decimals.
+
+    Words and blanks are left out. The result is blank if a mark that has a weight `voids_mean`.
+    """
+    weighted = [(mark, weight) for mark, weight in marks if weight]
+    counted = [(mark.value, weight) for mark, weight in weighted if mark.value is not None]
+    if not counted or any(mark.voids_mean for mark, _weight in weighted):
         return CardMark()
     mean = _divide(
         sum(value * weight for value, weight in counted), sum(weight for _value, weight in counted)

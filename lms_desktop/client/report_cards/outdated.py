@@ -23,15 +23,7 @@ async def describe_outdated(session: Session, sheet: CardSheet, lines: Sequence[
     """Return a sentence for each subject whose grades for these students may be out of date."""
     sentences = []
     for course_id, subject in sheet.subjects.items():
-        issued_at = {
-            line.student: line.cells[course_id].issued_at
-            for line in lines
-            if course_id in line.cells and line.cells[course_id].report
-        }
-        students = await _find_outdated(session, sheet, course_id, issued_at) if issued_at else set()
-        if names := [
-            line.tutee.name for line in lines if line.student in students and line.student in issued_at
-        ]:
+        if names := [line.tutee.name for line in await find_outdated(session, sheet, course_id, lines)]:
             text = _("{course} ({teachers}): the grades of {names} may be out of date.")
             sentences.append(
                 text.format(course=subject.title, teachers=subject.teachers, names=", ".join(names))
@@ -39,7 +31,17 @@ async def describe_outdated(session: Session, sheet: CardSheet, lines: Sequence[
     return sentences
 
 
-async def _find_outdated(
+async def find_outdated(
+    session: Session, sheet: CardSheet, course_id: int, lines: Sequence[CardLine]
+) -> list[CardLine]:
+    """Return those of `lines` whose issued grade in a course may be out of date."""
+    issued = [line for line in lines if course_id in line.cells and line.cells[course_id].report]
+    issued_at = {line.student: line.cells[course_id].issued_at for line in issued}
+    students = await _find_changed(session, sheet, course_id, issued_at) if issued else set()
+    return [line for line in issued if line.student in students]
+
+
+async def _find_changed(
     session: Session, sheet: CardSheet, course_id: int, issued_at: Mapping[int, int]
 ) -> set[int]:
     if (await get_course(session, course_id)).is_staff:

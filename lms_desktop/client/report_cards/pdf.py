@@ -9,15 +9,18 @@ from datetime import date
 from typing import Final, NamedTuple
 
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.files.page_blocks import cell, line, prose, row, typeset
+from lms_desktop.client.files.page_blocks import cell, enlarge, line, prose, row, typeset
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.report_cards.card_table import table_rows, term_mean
-from lms_desktop.client.report_cards.marks import weighted_mean
+from lms_desktop.client.report_cards.card_table import table_rows
+from lms_desktop.client.report_cards.results import ResultColumn, card_results, summary_column
 from lms_desktop.client.report_cards.wording import (
     describe_missing,
+    describe_omissions,
+    describe_results,
     describe_scale,
     format_class_attendance,
     format_code,
+    format_coefficients,
     format_mark,
     format_position,
     format_signing,
@@ -41,6 +44,11 @@ MIN_COMMENT_WIDTH: Final = 34
 CHARACTER_WIDTH: Final = 1.1
 MAX_SIDE_COMMENT_LENGTH: Final = 200
 """A longer comment goes below its subject's marks, across the whole page."""
+SHORT_CARD_ZOOM: Final = 1.35
+"""How much larger the type is on a card that is within the following limits."""
+SHORT_CARD_SUBJECTS: Final = 4
+SHORT_CARD_COMMENT_LINES: Final = 16
+_COMMENT_LINE_LENGTH: Final = 80
 _RULE: Final = "border-top: 1px solid black"
 _TEXT: Final = "font-size: 8pt"
 _STRONG: Final = f"{_TEXT}; font-weight: bold"
@@ -82,7 +90,9 @@ async def render_card(
         FileWriteError: The layout failed.
     """
     table = text.table
-    heading, *rows = _table_blocks(text, _columns(text, table))
+    columns = _columns(text, table)
+    zoom = _choose_zoom(text, columns)
+    heading, *rows = _table_blocks(text, columns, zoom)
     blocks = [
         _heading(text, table, logo) + _facts(text, table),
         heading + rows[0],
@@ -93,7 +103,9 @@ async def render_card(
     ]
     footer = " · ".join((format_code(code), text.student, text.term))
     title = " · ".join((_("Report card"), text.student, text.term))
-    pages = await typeset(title, [blocks], footer=footer, table_headings=dict.fromkeys(rows[1:], heading))
+    blocks = [enlarge(block, zoom) for block in blocks]
+    headings = {enlarge(block, zoom): enlarge(heading, zoom) for block in rows[1:]}
+    pages = await typeset(title, [blocks], footer=footer, table_headings=headings)
     if pages.missing_glyphs:
         with override_language(None):
             raise InvalidInputError(
@@ -103,6 +115,14 @@ async def render_card(
                 hint=_("Use another computer, or have them removed from the comment."),
             )
     return _pad(pages.pdf)
+
+
+def _choose_zoom(text: CardText, columns: Sequence[_MarkColumn]) -> float:
+    comments = "\n".join([text.comment, *(subject.comment for subject in text.subjects)])
+    lines = sum(1 + len(paragraph) // _COMMENT_LINE_LENGTH for paragraph in comments.splitlines())
+    is_short = len(text.all_subjects) <= SHORT_CARD_SUBJECTS and lines <= SHORT_CARD_COMMENT_LINES
+    is_narrow = SHORT_CARD_ZOOM * sum(column.width for column in columns) <= 100 - SUBJECT_WIDTH
+    return SHORT_CARD_ZOOM if is_short and is_narrow else 1
 
 
 def _pad(pdf: bytes) -> bytes:
@@ -116,7 +136,7 @@ def _heading(text: CardText, table: CardTable, logo: bytes) -> str:
     name, _newline, details = (table.style.heading or text.school).partition("\n")
     school = line(name, "font-size: 12pt; font-weight: bold") + line(details, _TEXT)
     title = line(_("Report card"), "font-size: 14pt; font-weight: bold", at_end=True)
-    title += line(text.term, at_end=True)
+    title += line(text.term, "font-size: 9.5pt", at_end=True)
     style = "padding-bottom: 6px"
     if not logo:
         return row(cell(school, 64, style), cell(title, 36, style))
@@ -145,40 +165,28 @@ def _facts(text: CardText, table: CardTable) -> str:
 def _columns(text: CardText, table: CardTable) -> list[_MarkColumn]:
     """Return this term's column, and those of the others that have any content."""
     style = table.style
-    rows = table_rows(text)
-    marks = [own for _subject, own in rows]
-    coefficients = [own.coefficient for own in marks]
+    results = card_results(text)
+    course_ids = [subject.marks.course for subject in text.all_subjects]
+    with_unit = style.scale is CardScale.COURSE
 
-    def column(heading: str, cells: Sequence[CardMark], *, has_mean: bool = True) -> _MarkColumn:
-        mean = weighted_mean(style, zip(cells, coefficients, strict=True)) if has_mean else CardMark()
-        *texts, mean_text = (
-            format_mark(mark, with_unit=style.scale is CardScale.COURSE) for mark in (*cells, mean)
-        )
-        return _MarkColumn(heading, texts, mean_text)
+    def column(result: ResultColumn) -> _MarkColumn:
+        cells = [format_mark(result.marks.get(key, CardMark()), with_unit=with_unit) for key in course_ids]
+        return _MarkColumn(result.heading, cells, format_mark(result.mean, with_unit=with_unit))
 
-    def extra_column(heading: str, cells: Sequence[CardMark]) -> _MarkColumn:
-        """Its mean is printed only if it covers the subjects of the term's mean, beside which it stands."""
-        pairs = zip(cells, marks, strict=True)
-        return column(
-            heading,
-            cells,
-            has_mean=all(mark.value is not None or own.current.value is None for mark, own in pairs),
-        )
-
-    *earlier, current = (
-        column(name, [own.terms[number] for own in marks]) for number, name in enumerate(table.terms)
-    )
+    *earlier, current = map(column, results.terms.values())
     grades = [
         grade or subject_grade(subject) for grade, subject in zip(current.cells, text.subjects, strict=False)
     ]
     current = current._replace(cells=grades + [""] * len(table.former_subjects), style=_STRONG)
+    coefficients = [format_coefficients(results, course_id) for course_id in course_ids]
+    class_means = {subject.marks.course: subject.marks.class_mean for subject in text.subjects}
     columns = [
-        _MarkColumn(_("Coeff."), list(map(format_points, coefficients)) if style.uses_coefficients else []),
+        _MarkColumn(_("Coeff."), coefficients if style.uses_coefficients else []),
         *earlier,
         current,
-        extra_column(_("Year so far"), [own.year for own in marks]),
-        extra_column(_("Class mean"), [own.class_mean for own in marks]),
-        _MarkColumn(_("Present"), [_attended(subject) for subject, _own in rows]),
+        *([column(results.year)] if results.year else []),
+        column(summary_column(text, _("Class mean"), class_means)),
+        _MarkColumn(_("Present"), [_attended(subject) for subject in text.all_subjects]),
     ]
     return [each for each in columns if each is current or any(each.cells)]
 
@@ -190,14 +198,14 @@ def _attended(subject: CardSubject) -> str:
     return f"{counts.attended}/{counts.expected}" if counts.expected else ""
 
 
-def _table_blocks(text: CardText, columns: Sequence[_MarkColumn]) -> list[str]:
+def _table_blocks(text: CardText, columns: Sequence[_MarkColumn], zoom: float) -> list[str]:
     """Return the heading, a row for each subject, and the row of means.
 
     Comments have a column if the marks leave room for one. Otherwise each goes below its marks.
     """
     wanted = sum(column.width for column in columns)
-    shrinkage = min(1, (100 - SUBJECT_WIDTH) / wanted)
-    widths = [round(column.width * shrinkage) for column in columns]
+    factor = min(zoom, (100 - SUBJECT_WIDTH) / wanted)
+    widths = [round(column.width * factor) for column in columns]
     rest = 100 - sum(widths)
     has_comment_column = rest - SUBJECT_WIDTH >= MIN_COMMENT_WIDTH
 
@@ -242,25 +250,17 @@ def _remarks(parts: Sequence[str]) -> str:
 
 def _key(text: CardText, table: CardTable, course_scales: Sequence[str]) -> str:
     """Return the key to the grades, with this term's total and what its mean leaves out."""
-    total = 0
-    weights = 0
-    left_out = []
-    for subject in text.subjects:
-        if subject.marks.current.value is not None:
-            total += subject.marks.current.value * subject.marks.coefficient
-            weights += subject.marks.coefficient
-        else:
-            left_out.append(subject.title)
+    results = card_results(text)
+    current = results.current
     sentences = []
-    if weights:
-        maximum = weights * term_mean(text).out_of
+    if len(text.subjects) > 1 and not current.mean.is_blank:
+        counted = {key: mark.value for key, mark in current.marks.items() if mark.value is not None}
+        total = sum(value * current.coefficients[key] for key, value in counted.items())
+        maximum = current.mean.out_of * sum(current.coefficients[key] for key in counted)
         fraction = f"{format_points((total + 50) // 100)}/{format_points(maximum)}"
         sentences.append(_("This term's total: {total}.").format(total=fraction))
-    if left_out:
-        sentences.append(_("Not in this term's mean: {subjects}.").format(subjects=", ".join(left_out)))
-    if any(marks.year.value is not None for _subject, marks in table_rows(text)):
-        sentences.append(_("Each subject calculates its year's total by its own rules, before rounding."))
-    scales = f"{describe_scale(table.style)} {'; '.join(course_scales)}".strip()
+    sentences += filter(None, (describe_omissions(text), *describe_results(results)))
+    scales = f"{describe_scale(table.style, results)} {'; '.join(course_scales)}".strip()
     key = line(" ".join(sentences), _SMALL) + line(scales, _SMALL)
     return row(cell(key + prose(table.style.note, _SMALL), style=f"{_RULE}; padding-top: 4px"))
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
 from lms_desktop.client.courses.scheme import load_latest_scheme
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -71,7 +72,7 @@ async def sign_cards(
 
     Raises:
         InvalidInputError: A card has to be signed, and there is no quorum. Its number would be on paper
-            before the school has a record of it.
+            before the school has a record of it. Also raised while changes to the grades wait to sync.
         CommandRejectedError: A student has left the tutor group since `sheet` was loaded.
     """
     result = SignedCards()
@@ -81,6 +82,7 @@ async def sign_cards(
         elif obstacle := sheet.obstacle(line):
             result.skipped.append((line.tutee.name, obstacle))
         else:
+            await require_synced(session, sheet.course_ids)
             await require_online(session)
             try:
                 card, file = await _build_card(session, sheet, line)
@@ -97,7 +99,7 @@ async def sign_cards(
     return result
 
 
-async def _load_schemes(session: Session, text: CardText) -> dict[int, GradingScheme]:
+async def load_card_schemes(session: Session, text: CardText) -> dict[int, GradingScheme]:
     """Return the readable grading schemes of a card's courses, if it prints their own grades."""
     schemes = {}
     if text.table.style.scale is CardScale.COURSE:
@@ -113,7 +115,7 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
     lowest = 10 ** (CODE_DIGITS - 1)
     code = lowest + secrets.randbelow(9 * lowest)
     now = await session.now_ms()
-    schemes = await _load_schemes(session, text)
+    schemes = await load_card_schemes(session, text)
     with printout_language(session.school_locale):
         pdf = await render_card(
             text,

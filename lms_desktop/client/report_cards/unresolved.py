@@ -25,6 +25,7 @@ from lms_desktop.school.grading.regrade_requests import RegradeRequest
 from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
 
 MAX_SUMMARIZED: Final = 2
+MAX_WARNED: Final = 3
 
 _GRADE_IT: Final = N_("Grade it and release the grade.")
 _ENTER_OR_EXEMPT: Final = N_("Enter and release a grade, such as 0, or exempt the student.")
@@ -179,6 +180,18 @@ def _describe_effect(item: GradeItem, status: WorkStatus, part: Contribution | N
     if part.treatment is Treatment.COUNTED:
         return _("It counts as zero out of {possible}.").format(possible=possible)
     return _("It is left out of the total (points possible: {possible}).").format(possible=possible)
+
+
+def describe_unresolved(unresolved: Sequence[UnresolvedWork]) -> str:
+    """Return the warning that is shown before cards are signed or a term is closed, or ""."""
+    if not unresolved:
+        return ""
+    text = ngettext(
+        "{n} item is unresolved. See Term grades in its course.",
+        "{n} items are unresolved. Term grades lists them all in each course.",
+        len(unresolved),
+    )
+    return "\n".join([text.format(n=len(unresolved)), *(work.describe() for work in unresolved[:MAX_WARNED])])
 
 
 def summarize_unresolved(unresolved: Sequence[UnresolvedWork]) -> list[str]:

@@ -1,7 +1,7 @@
 """The words of a report card, which its PDF, the app and the web page share."""
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import date
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
@@ -12,9 +12,9 @@ from lms_desktop.client.report_cards.card_table import (
     has_same_table,
     issued_content,
     table_rows,
-    term_mean,
 )
 from lms_desktop.client.report_cards.marks import ascending_levels
+from lms_desktop.client.report_cards.results import ResultTable, term_mean
 from lms_desktop.i18n import _, format_formal_date, ngettext
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
@@ -61,10 +61,55 @@ def format_position(position: CardPosition | None) -> str:
     return text.format(place=position.place, students=position.ranked)
 
 
-def describe_scale(style: CardStyle) -> str:
-    """Return the key to the grades."""
+def format_coefficients(results: ResultTable, course_id: int) -> str:
+    """Format a subject's coefficient like "4", or like "1 / 4" with one for each mark if they differ."""
+    used = [term.coefficients[course_id] for term in results.terms.values() if course_id in term.marks]
+    return " / ".join(map(format_points, used if len(set(used)) > 1 else used[:1]))
+
+
+def describe_gaps(text: CardText, subjects: Sequence[CardSubject]) -> str:
+    """Say what follows from a student's having no number in these subjects."""
+    if term_mean(text).is_blank:
+        sentence = _("{name} gets no mean, because there is no number for {subjects}.")
+    elif text.table.style.shows_position:
+        sentence = _("{name} gets no position, because the mean leaves out {subjects}.")
+    else:
+        sentence = _("The mean of {name} leaves out {subjects}.")
+    names = ", ".join(f"{subject.title} ({subject_grade(subject)})" for subject in subjects)
+    return sentence.format(name=text.student, subjects=names)
+
+
+def describe_omissions(text: CardText) -> str:
+    """Name the subjects that the mean of a card's own term lacks, or return ""."""
+    if levels := [
+        each.title for each in text.subjects if each.marks.current.voids_mean and each.marks.coefficient
+    ]:
+        return _("This term has no mean, because there is no number for {subjects}.").format(
+            subjects=", ".join(levels)
+        )
+    titles = [subject.title for subject in text.subjects if subject.marks.current.value is None]
+    return _("Not in this term's mean: {subjects}.").format(subjects=", ".join(titles)) if titles else ""
+
+
+def describe_results(results: ResultTable) -> list[str]:
+    """Return the sentences that explain a table's coefficients and its year, as far as they need it."""
+    sentences = []
+    used = {pair for term in results.terms.values() for pair in term.coefficients.items()}
+    if len(used) > len(dict(used)):
+        sentences.append(
+            _("A coefficient that changed is given for each term. The year's mean uses the last.")
+        )
+    if results.year:
+        sentences.append(_("Each subject calculates its year's total by its own rules, before rounding."))
+    return sentences
+
+
+def describe_scale(style: CardStyle, results: ResultTable) -> str:
+    """Return the key to the grades in a table."""
     if style.scale is CardScale.COURSE:
-        return _("Marks are percentages. A grade in brackets is on the subject's own scale.")
+        if any(mark.out_of and mark.label for column in results.columns for mark in column.marks.values()):
+            return _("Marks are percentages. A grade in brackets is on the subject's own scale.")
+        return _("Marks are percentages.")
     if style.scale is CardScale.LEVELS:
         introduction = _("A mean is that of the levels' points.")
         text = _("{level}: from {mark}%, points: {points}")

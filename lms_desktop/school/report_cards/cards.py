@@ -31,7 +31,7 @@ from lms_desktop.school.report_cards.term_reports import (
 )
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.rules import CommandContext, select_int
-from lms_desktop.school.schema import Database, Timestamp, length_range
+from lms_desktop.school.schema import Database, Number, Timestamp, length_range
 from lms_desktop.wire import Count, Record, encode
 
 MAX_SUBJECTS: Final = 100
@@ -46,26 +46,40 @@ class CardMark(Record):
         value: What counts in a mean, in hundredths: the rounded mark, or a level's points. None for a word.
         label: The level, or the word that the teacher typed.
         out_of: The full mark, or 0 if only `label` is printed.
+        is_level: It is a typed level, such as "E", which has no `value` on the school's scale.
+        voids_mean: It is such a level, in a subject where classmates have numbers. Leaving it out could hide
+            a fail, and any number for it would be a guess, so the term has no mean.
     """
 
     value: Count | None = None
     label: str = ""
     out_of: Count = 0
+    is_level: bool = False
+    voids_mean: bool = False
+
+    @property
+    def is_blank(self) -> bool:
+        return self.value is None and not self.label
 
 
 class SubjectMarks(Record):
-    """A subject's row of marks. ``terms`` has one for each of `CardTable.terms`."""
+    """A subject's row of marks. ``terms`` and ``coefficients`` follow `CardTable.terms`."""
 
     course: Count
     terms: Annotated[tuple[CardMark, ...], length_range(1, MAX_TABLE_TERMS)]
     year: CardMark
-    coefficient: Coefficient
+    coefficients: Annotated[tuple[Coefficient, ...], length_range(1, MAX_TABLE_TERMS)]
     class_mean: CardMark = CardMark()
 
     @property
     def current(self) -> CardMark:
         """The mark of the card's own term."""
         return self.terms[-1]
+
+    @property
+    def coefficient(self) -> int:
+        """The coefficient in the card's own term."""
+        return self.coefficients[-1]
 
 
 class CardSubject(Record):
@@ -80,7 +94,7 @@ class CardSubject(Record):
 
 
 class CardPosition(Record):
-    """A student's place, from 1, among the ``ranked`` students of their class who have a mean."""
+    """A student's place, from 1, among the ``ranked`` students of their class with a complete mean."""
 
     place: Count
     ranked: Count
@@ -92,16 +106,24 @@ class CardTable(Record):
 
     Attributes:
         terms: The names of the year's earlier terms, and last of the card's own.
+        term_ids: The IDs of those terms.
+        student_number: The roster's ID, if the school prints it.
         next_term: The first day of the following term, if the school had defined it.
         former_subjects: Subjects that have a mark only in an earlier term.
+        year: The name of the school year.
+        is_year_end: The card's term is the last of its year.
     """
 
     style: CardStyle
     terms: Annotated[tuple[str, ...], length_range(1, MAX_TABLE_TERMS)]
+    term_ids: Annotated[tuple[Number, ...], length_range(1, MAX_TABLE_TERMS)]
     student_number: str = ""
     next_term: Day | None = None
     position: CardPosition | None = None
     former_subjects: Annotated[tuple[CardSubject, ...], length_range(0, MAX_SUBJECTS)] = ()
+    username: str = ""
+    year: str = ""
+    is_year_end: bool = False
 
 
 class ClassDays(Record):
@@ -131,6 +153,18 @@ class CardText(Record):
     comment: ReportComment
     table: CardTable
     days_in_class: Annotated[tuple[ClassDays, ...], length_range(0, MAX_PERIODS)] = ()
+
+    def __post_init__(self) -> None:
+        lengths = {len(self.table.terms), len(self.table.term_ids)}
+        for subject in self.all_subjects:
+            lengths |= {len(subject.marks.terms), len(subject.marks.coefficients)}
+        if len(lengths) > 1:
+            raise ValueError("the rows of the table differ in length")
+
+    @property
+    def all_subjects(self) -> tuple[CardSubject, ...]:
+        """The rows of the table: this term's subjects, and then those of earlier terms only."""
+        return (*self.subjects, *self.table.former_subjects)
 
 
 class ReportCard(RecordContent):
@@ -221,7 +255,10 @@ class CorrectedCardRow(Row):
 
 @query
 def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
-    """Return the current cards of an instructor's classes that are older than a correction of a grade."""
+    """Return the current cards of an instructor's classes that are older than a correction of a grade.
+
+    A card also shows its year's earlier terms, so their corrections count too.
+    """
     sql = f"""
         SELECT d.item, d.course, r.title, d.slot AS term, d.student, p.name, max(xi.timestamp) AS timestamp
         FROM school_courses subject
@@ -229,7 +266,9 @@ def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
         CROSS JOIN school_item_recipients k ON k.item = x.item
         CROSS JOIN school_staff s ON s.course = k.recipient AND s.person = :person AND s."group" = 0
         CROSS JOIN school_records d ON d.course = s.course AND d.assignment = 0 AND d.student = x.student
-            AND d.slot = x.slot AND d.position < x.position
+            AND d.position < x.position
+        CROSS JOIN school_terms xt ON xt.id = x.slot
+        CROSS JOIN school_terms dt ON dt.id = d.slot AND dt.year = xt.year AND dt.first >= xt.first
         CROSS JOIN school_items ei ON ei.item = d.item
         CROSS JOIN school_items xi ON xi.item = x.item
         CROSS JOIN school_courses c ON c.course = d.course

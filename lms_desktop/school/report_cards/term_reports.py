@@ -1,12 +1,13 @@
 """What a course's instructors write about a student for a term. The slot of each record is the term's ID."""
 
 from dataclasses import replace
+from enum import IntEnum
 from fractions import Fraction
 from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.assessment.grading_scheme import Label
+from lms_desktop.assessment.grading_scheme import MAX_SCALE_STEPS, MAX_TERM_WEIGHTS, Label, Percent, ScaleStep
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import is_enrolled
 from lms_desktop.school.courses.memberships import first_roster_time
@@ -26,9 +27,9 @@ from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.report_cards.closed_terms import was_enrolled_at_closing
 from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_within, tutor_group_of
 from lms_desktop.school.rules import CommandContext, require, require_no_row
-from lms_desktop.school.schema import Database, Number, Numbers, multiline, single_line
+from lms_desktop.school.schema import Database, Number, Numbers, length_range, multiline, single_line
 from lms_desktop.school.years import course_in_year_sql, is_term_closed, year_of_term
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, encode
 
 MAX_COMMENT_LENGTH: Final = 1_500
 MAX_DRAFT_LENGTH: Final = 10_000
@@ -44,6 +45,7 @@ MAX_COEFFICIENT: Final = 10_000
 MAX_TERMS_PER_COURSE: Final = 100
 _FIGURES_BYTES: Final = 1_024
 """The padding allowance for all of a term report's fields except the comment, at their largest size."""
+_YEAR_TERM_BYTES: Final = 32
 
 Coefficient = Annotated[int, Meta(ge=0, le=MAX_COEFFICIENT)]
 """A subject's weight in the mean of a report card, in hundredths."""
@@ -97,6 +99,39 @@ class TermFigures(Record):
     year: ReportedTotal = ReportedTotal()
     missing: Count = 0
     attendance: AttendanceCounts = AttendanceCounts()
+
+
+class YearMethod(IntEnum):
+    """How a course arrived at a student's total for the year."""
+
+    FIXED = 0
+    """It is a final override, or is blank because of a typed grade. Earlier terms do not affect it."""
+    TERMS = 1
+    """It is the weighted mean of the term totals."""
+    WORK = 2
+    """It is calculated directly from the year's work."""
+
+
+class YearTerm(Record):
+    """An earlier term's weight in a year's total, and the percentage with which it was counted."""
+
+    term_id: Number
+    weight: Percent
+    percent: Count | None
+
+
+class YearBasis(Record):
+    """What a class teacher's app needs to recalculate a subject's year after an earlier grade has changed.
+
+    Attributes:
+        weight: The weight of the report's own term.
+        scale: The course's grading scale when the report was issued.
+    """
+
+    method: YearMethod = YearMethod.FIXED
+    weight: Percent = 0
+    earlier: Annotated[tuple[YearTerm, ...], length_range(0, MAX_TERM_WEIGHTS)] = ()
+    scale: Annotated[tuple[ScaleStep, ...], length_range(0, MAX_SCALE_STEPS)] = ()
 
 
 class TermDraft(RecordContent):
@@ -209,6 +244,7 @@ class TermReport(RecordContent):
     comment: ReportComment
     typed_total: ReportedTotal | None = None
     coefficient: Coefficient = DEFAULT_COEFFICIENT
+    year_basis: YearBasis = YearBasis()
     reason: Annotated[str, single_line(MAX_REASON_LENGTH, allow_empty=True)] = ""
 
     @property
@@ -222,8 +258,11 @@ class TermReport(RecordContent):
 
     @property
     def padding_size(self) -> int:
-        """The padded size in bytes, which depends only on the rough length of the comment."""
-        return _FIGURES_BYTES + len(self.comment.encode()) + len(self.reason.encode())
+        """The padded size in bytes, which depends on the course and the texts, but not on any grade."""
+        basis = _YEAR_TERM_BYTES * len(self.year_basis.earlier) + len(
+            encode(YearBasis(scale=self.year_basis.scale))
+        )
+        return _FIGURES_BYTES + basis + len(self.comment.encode()) + len(self.reason.encode())
 
     def reading_course(self, slot: int) -> int:
         return self.tutor_group

@@ -15,6 +15,7 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
@@ -34,6 +35,7 @@ from lms_desktop.client.gradebook.reports import merge_reports, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.link import committed_only
 from lms_desktop.client.records import load_record
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
@@ -406,7 +408,9 @@ class GradeReportsDialog(Dialog):
 
     async def _save(self) -> None:
         self._bar.show()
-        book = narrow_to_term(await load_gradebook(self._session, course=self._course), self._term)
+        await require_synced(self._session, [self._course])
+        with committed_only():
+            book = narrow_to_term(await load_gradebook(self._session, course=self._course), self._term)
         self._bar.setMaximum(len(book.lines))
         self._saved = await save_reports(self._session, book, self._folder, self._bar.setValue)
         count = len(self._saved)

@@ -14,11 +14,13 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.report_cards import class_cards, class_files, signing
 from lms_desktop.client.report_cards.card_table import report_mark
+from lms_desktop.client.report_cards.checklist import TermStep, TermTask, load_checklist
 from lms_desktop.client.report_cards.class_cards import (
     CardLine,
     CardSheet,
     CardState,
 )
+from lms_desktop.client.report_cards.closing import load_unresolved
 from lms_desktop.client.report_cards.figures import load_report_terms
 from lms_desktop.client.report_cards.outdated import describe_outdated
 from lms_desktop.client.report_cards.wording import (
@@ -33,13 +35,19 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
 from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.report_cards.card_view import CheckCardDialog, subject_card
-from lms_desktop.views.report_cards.dialogs import ClassSubjectsDialog, SignCardsDialog, WithdrawCardsDialog
+from lms_desktop.views.report_cards.dialogs import (
+    ClassSubjectsDialog,
+    SignCardsDialog,
+    TermChecklistDialog,
+    WithdrawCardsDialog,
+)
 from lms_desktop.views.report_cards.editing import (
     SHORTCUT_HELP,
     ReportCommentEditor,
     ReportTermChoice,
     install_entry_keys,
 )
+from lms_desktop.views.report_cards.school_dialogs import CloseTermDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.viewer.printing import print_pdf
@@ -163,7 +171,10 @@ class ReportCardsPage(Page):
             kind="primary",
             on_click=lambda: self._release(everyone()),
         )
-        return FlowLayout(more, some, output, self._release_all)
+        self._checklist = button(
+            _("End of term ..."), "report_cards.checklist", on_click=self._open_checklist
+        )
+        return FlowLayout(self._checklist, more, some, output, self._release_all)
 
     def _build_side(self) -> ScrollPage:
         self._name = ElidedLabel("", "section")
@@ -344,6 +355,31 @@ class ReportCardsPage(Page):
         )
         return text.format(n=n) if n else ""
 
+    def _open_checklist(self) -> None:
+        async def open_dialog() -> None:
+            steps = await load_checklist(self.session, self.sheet)
+            TermChecklistDialog(self, self.context, steps, self._open_step).open()
+
+        self.tasks.start(open_dialog(), key="checklist", busy=self._checklist)
+
+    def _open_step(self, step: TermStep) -> None:
+        term = self.sheet.term
+        match step.task:
+            case TermTask.ISSUE:
+                self.context.navigate(Route("term_grades", step.course_id, _("Term grades"), term.id))
+            case TermTask.ASK_TEACHER:
+                self._open_subjects()
+            case TermTask.COMMENT:
+                self._editor.field.setFocus()
+            case TermTask.RELEASE:
+                self._release_all.click()
+            case TermTask.CLOSE | TermTask.ASK_ADMINISTRATOR if step.is_done:
+                self.messages.info(_("{term} is closed").format(term=term.full_name))
+            case TermTask.CLOSE:
+                CloseTermDialog(self, self.context, [term]).open()
+            case TermTask.ASK_ADMINISTRATOR:
+                self.messages.info(_("Ask an administrator to close the term in School settings."))
+
     def _open_subjects(self) -> None:
         ClassSubjectsDialog(self, self.context, self.sheet).open()
 
@@ -362,8 +398,11 @@ class ReportCardsPage(Page):
 
         async def open_dialog() -> None:
             outdated = await describe_outdated(self.session, sheet, lines)
+            students = {line.student for line in lines}
+            unresolved = await load_unresolved(self.session, sheet.term, sheet.subjects, students)
             dialog = SignCardsDialog(self, self.context, sheet, lines, prompt, finish)
             dialog.warn_of_outdated(outdated)
+            dialog.warn_of_unresolved(unresolved)
             dialog.open()
 
         self.tasks.start(open_dialog(), key="sign", busy=self._release_all)

@@ -1,20 +1,24 @@
-"""The class teacher's dialogs for signing report cards, and for marking courses that give no grades."""
+"""The class teacher's dialogs for the end of a term: the checklist, signing and the list of subjects."""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
 from PySide6.QtWidgets import QComboBox, QWidget
 
+from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.report_cards import class_cards, signing
 from lms_desktop.client.report_cards.checking import WITHDRAWAL_REASONS
-from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, ClassSubject
+from lms_desktop.client.report_cards.checklist import TermStep
+from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState, ClassSubject
+from lms_desktop.client.report_cards.unresolved import UnresolvedWork, describe_unresolved
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.report_cards.seals import WithdrawalReason
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, list_row, named, pill, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -45,6 +49,8 @@ class SignCardsDialog(Dialog):
             self.add(Banner(text.format(names=summarize_names(incomplete)), "warning"))
         if unreadable := sheet.describe_unreadable_terms(lines):
             self.add(Banner(unreadable, "warning"))
+        if gaps := sheet.describe_incomplete_means(lines):
+            self.add(Banner("\n".join(gaps), "warning"))
         style = sheet.layout.style
         if (style.shows_class_means or style.shows_position) and any(
             map(sheet.count_missing, sheet.subjects)
@@ -64,7 +70,14 @@ class SignCardsDialog(Dialog):
             )
             self.add(Banner("\n".join([*sentences, advice]), "warning"))
 
+    def warn_of_unresolved(self, unresolved: Sequence[UnresolvedWork]) -> None:
+        """List the draft grades and other work that the cards leave out, if there are any."""
+        if unresolved:
+            self.add(Banner(describe_unresolved(unresolved), "warning"))
+
     async def _sign(self) -> None:
+        if {CardState.UNSIGNED, CardState.OUT_OF_DATE}.intersection(map(self._sheet.state, self._lines)):
+            await require_synced(self._session, self._sheet.course_ids)  # The reload must include them.
         self._bar.setMaximum(len(self._lines) + 1)
         self._bar.setValue(0)
         self._bar.show()
@@ -103,6 +116,37 @@ class WithdrawCardsDialog(Dialog):
         self.on_submit = lambda: signing.withdraw_cards(
             context.session, sheet, lines, WithdrawalReason(box.currentData())
         )
+
+
+class TermChecklistDialog(Dialog):
+    """Lists what is left to do at the end of a term. Choosing a step closes it and calls `open_step`."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        steps: Sequence[TermStep],
+        open_step: Callable[[TermStep], None],
+    ) -> None:
+        super().__init__(parent, "term_checklist", _("End of term"), _("&Done"), context.messages, width=620)
+        self._open_step = open_step
+        self.cancel_button.hide()
+        self.add(vbox(*map(self._build_row, steps), gap=0))
+
+    def _build_row(self, step: TermStep) -> QWidget:
+        status = _("Complete") if step.is_done else _("To do")
+        return list_row(
+            f"term_checklist.{step.task.name.lower()}.{step.course_id}",
+            step.title,
+            step.detail,
+            trailing=(pill(status, "success" if step.is_done else "warning"),),
+            accessible_name=f"{step.title}, {status}, {step.detail}",
+            on_click=partial(self._choose, step),
+        )
+
+    def _choose(self, step: TermStep) -> None:
+        self.accept()
+        self._open_step(step)
 
 
 class ClassSubjectsDialog(Dialog):

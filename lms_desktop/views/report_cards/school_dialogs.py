@@ -15,6 +15,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.settings import format_scale, parse_scale
 from lms_desktop.client.report_cards import card_settings, closing
+from lms_desktop.client.report_cards.unresolved import describe_unresolved
 from lms_desktop.i18n import N_, _, format_formal_date
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.card_style import (
@@ -86,7 +87,7 @@ class CardStyleDialog(Dialog):
         )
         self._ids = check_box(
             "card_style.roster_ids",
-            _("Print roster IDs instead of usernames"),
+            _("Print roster IDs as student numbers"),
             checked=style.prints_roster_ids,
         )
         ids_hint = _(
@@ -180,7 +181,7 @@ async def open_card_style(parent: QWidget, context: PageContext) -> None:
 
 
 class CloseTermDialog(Dialog):
-    """Closes one of `terms`, after saying which of its grades have not been issued."""
+    """Closes one of `terms`, after saying which grades are not issued and which work is unresolved."""
 
     def __init__(self, parent: QWidget, context: PageContext, terms: Sequence[SchoolTerm]) -> None:
         super().__init__(
@@ -207,7 +208,7 @@ class CloseTermDialog(Dialog):
         self._start_check()
 
     def _start_check(self) -> None:
-        self.tasks.start(self._check(), key="check", on_error=self.show_error)
+        self.tasks.start(self._check(), key="check", busy=self.submit_button, on_error=self.show_error)
 
     async def _check(self) -> None:
         term = self._terms[self._choice.currentIndex()]
@@ -222,7 +223,8 @@ class CloseTermDialog(Dialog):
                 )
             )
             warnings.append(_("Until they are issued, later grades and settings still change those totals."))
-        self._warning.set_message(" ".join(warnings), "warning")
+        unresolved = describe_unresolved(await closing.load_unresolved(self._session, term))
+        self._warning.set_message(f"{' '.join(warnings)}\n{unresolved}".strip(), "warning")
 
     async def _close_term(self) -> None:
         term = self._terms[self._choice.currentIndex()]

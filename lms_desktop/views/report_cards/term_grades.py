@@ -351,7 +351,7 @@ class TermGradesPage(Page):
             self.messages.error(InvalidInputError(_("Select a student first.")))
             return
         dialog = CorrectGradeDialog(self, self.context, self.sheet, line)
-        dialog.accepted.connect(self.refresh)
+        dialog.finished.connect(lambda _result: self.refresh())
         dialog.open()
 
     def _confirm_issue(self, lines: Sequence[TermLine]) -> None:
@@ -391,8 +391,10 @@ class TermGradesPage(Page):
         dialog.open()
 
     async def _issue_reports(self, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
-        batch = await issuing.issue_reports(self.session, sheet, lines)
-        self.refresh()
+        try:
+            batch = await issuing.issue_reports(self.session, sheet, lines)
+        finally:
+            self.refresh()
         if batch.rejected:
             names = summarize_names([name for name, _reason in batch.rejected])
             self.messages.warning(_("Not issued for {names}").format(names=names), hint=batch.rejected[0][1])
@@ -481,7 +483,7 @@ def _describe_replaced(line: TermLine) -> str:
 
 
 def _describe_blanks(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
-    """Name the students whose card would have no grade, or no comment."""
+    """Name the students whose card would have no grade, no number or no comment."""
     texts = [(line, sheet.text(line).cleaned()) for line in lines]
     ungraded = [
         line.tutee.name for line, text in texts if not (text.override or sheet.calculated_grade(line))
@@ -490,8 +492,26 @@ def _describe_blanks(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
     blanks = (
         (_("There is no grade for {names}."), ungraded),
         (_("There is no comment for {names}."), uncommented),
+        (
+            _("The grades of {names} are not numbers, so their means will be incomplete."),
+            _list_words(sheet, lines),
+        ),
     )
     return [message.format(names=summarize_names(names)) for message, names in blanks if names]
+
+
+def _list_words(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
+    """Name the students who have a word or a letter, if others in the course have numbers."""
+    marks = {
+        line.student: report_mark(sheet.style, sheet.report(line, sheet.text(line)))
+        for line in sheet.lines
+        if not sheet.obstacle(line)
+    }
+    if all(mark.value is None for mark in marks.values()):
+        return []
+    return [
+        line.tutee.name for line in lines if marks[line.student].value is None and marks[line.student].label
+    ]
 
 
 def _describe_skipped(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:

@@ -65,7 +65,7 @@ def card(
     subjects = []
     for number, (title, own) in enumerate(grades.items()):
         reports = [_report(style, grade, coefficients[number] if coefficients else 1) for grade in own]
-        marks = build_marks(style, number, reports, shows_year=False)
+        marks = build_marks(style, number, dict(enumerate(reports, 1)), shows_year=False)
         figures = reports[-1].figures if reports[-1] else None
         subjects.append(CardSubject(title, "Grace Wambui", figures, "", COMMENT, marks))
     terms = tuple(f"T{number + 1}" for number in range(len(reports)))
@@ -80,7 +80,7 @@ def card(
         subjects=tuple(subjects),
         attendance=AttendanceCounts(60, 1, 2),
         comment=COMMENT,
-        table=CardTable(style, terms, "ADM-0412", first + 112),
+        table=CardTable(style, terms, tuple(range(1, len(terms) + 1)), "ADM-0412", first + 112),
     )
 
 

@@ -12,14 +12,21 @@ from lms_desktop.client.report_cards.card_table import (
     apply_corrections,
     is_up_to_date,
     keep_class_means,
-    term_mean,
 )
 from lms_desktop.client.report_cards.class_files import encode_marks
 from lms_desktop.client.report_cards.marks import convert_grade, parse_override
+from lms_desktop.client.report_cards.results import term_mean, year_total
 from lms_desktop.client.report_cards.wording import format_mark, format_position, subject_grade
 from lms_desktop.school.report_cards.card_style import CardStyle
 from lms_desktop.school.report_cards.cards import CardText
-from lms_desktop.school.report_cards.term_reports import ReportedTotal
+from lms_desktop.school.report_cards.term_reports import (
+    ReportedTotal,
+    TermFigures,
+    TermReport,
+    YearBasis,
+    YearMethod,
+    YearTerm,
+)
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE, INDIA, KENYA, Grade, card, in_class
 
 RANKED = replace(FRANCE, shows_position=True)
@@ -146,3 +153,49 @@ def test_comparing_two_released_cards_does_not_reveal_a_late_mark(new_grades: in
 @pytest.mark.parametrize(("label", "printed"), [("B", "89.6% (B)"), ("", "90%")])
 def test_rounding_never_contradicts_a_courses_own_grade(label: str, printed: str) -> None:
     assert format_mark(convert_grade(CardStyle(rounding=100), ReportedTotal(8960, label), "")) == printed
+
+
+@pytest.mark.parametrize(
+    ("art", "coefficient", "mean", "position"),
+    [
+        (("ABS", 50, 50, 50), 1, "91% (A1)", ""),
+        (("E", 50, 50, 50), 1, "", ""),
+        (("E", 50, 50, 50), 0, "91% (A1)", "1 of 4"),
+        (("E", "A1", "A1", "B1"), 1, "91% (A1)", "1 of 4"),
+    ],
+)
+def test_a_word_makes_a_mean_incomplete_only_where_classmates_numbers_count(
+    art: tuple[Grade, ...], coefficient: int, mean: str, position: str
+) -> None:
+    style = replace(INDIA, shows_position=True, uses_coefficients=True)
+    cards = in_class(
+        style,
+        *(card(style, {"Art": [grade], "Maths": [91 - n]}, [coefficient, 1]) for n, grade in enumerate(art)),
+    )
+    assert (format_mark(term_mean(cards[0])), positions(cards)[0]) == (mean, position)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "position"), [(80, 95, "2 of 3"), (80, "ABS", ""), (None, 95, "1 of 3")]
+)
+def test_a_resit_never_claims_a_classmates_place(before: Grade, after: Grade, position: str) -> None:
+    corrected = apply_corrections(maths_class(before, 90, 70)[0], maths_class(after, 90, 70)[0])
+    assert positions([corrected]) == [position]
+
+
+@pytest.mark.parametrize(
+    ("method", "total"),
+    [
+        (YearMethod.TERMS, ReportedTotal(5500, "Pass")),
+        (YearMethod.FIXED, ReportedTotal(4500)),
+        (YearMethod.WORK, ReportedTotal()),
+    ],
+)
+def test_the_year_follows_an_earlier_grade_by_the_courses_method(
+    method: YearMethod, total: ReportedTotal
+) -> None:
+    basis = YearBasis(method, 7500, (YearTerm(1, 2500, 3000),), (ScaleStep("Pass", 5000),))
+    report = TermReport(1, TermFigures(ReportedTotal(5000), ReportedTotal(4500)), "", "", year_basis=basis)
+    resit = TermReport(1, TermFigures(ReportedTotal(3000)), "70%", "", ReportedTotal(7000))
+    assert year_total(report, {}) == ReportedTotal(4500)
+    assert year_total(report, {1: resit}) == total

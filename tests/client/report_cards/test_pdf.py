@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+import zlib
 from datetime import date
 from pathlib import Path
 
@@ -39,7 +40,7 @@ def make_subject(
     """Return a row in the default style. `word` is typed over the total, which leaves the year's blank."""
     typed_total = ReportedTotal(None, word) if word else None
     report = TermReport(1, figures, word, comment, typed_total) if figures else None
-    marks = build_marks(CardStyle(), 1, [report], shows_year=not word)
+    marks = build_marks(CardStyle(), zlib.crc32(title.encode()), {1: report}, shows_year=not word)
     return CardSubject(title, teacher, figures, word, comment, marks)
 
 
@@ -62,7 +63,7 @@ CARD = CardText(
     ),
     attendance=AttendanceCounts(60, 3, 2, 4),
     comment="A good term.\nक्षमा और श्रद्धा के साथ।",
-    table=CardTable(CardStyle(), ("Autumn",)),
+    table=CardTable(CardStyle(), ("Autumn",), (1,)),
 )
 LETTER_MARGIN_PT = (842 - 792) / 2 + 18  # what Letter paper cuts off, and a printer's unprintable edge
 
@@ -202,3 +203,15 @@ def test_twelve_arabic_subjects_fit_one_page() -> None:
     text = card(style, {f"الرياضيات {n}": [61] * 4 for n in range(12)})
     subjects = tuple(replace(subject, teacher="ليلى حسن", comment="يعمل بجد.") for subject in text.subjects)
     assert len(pages_of(render(replace(text, subjects=subjects, comment="جيد\n" * 3)))) == 1
+
+
+def test_a_short_card_has_larger_type_and_omits_what_does_not_apply() -> None:
+    def title_height(pdf: bytes) -> float:
+        _left, bottom, _right, top = pypdfium2.PdfDocument(pdf)[0].get_textpage().get_charbox(0)
+        return float(top - bottom)
+
+    short = render(card(CardStyle(), {"Science": [90]}))
+    full = render(card(CardStyle(), {f"Science {n}": [90] for n in range(8)}))
+    assert title_height(short) > 1.2 * title_height(full)
+    (page,) = pages_of(short)
+    assert [word for word in ("brackets", "total") if word in page] == []

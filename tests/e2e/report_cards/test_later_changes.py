@@ -215,6 +215,7 @@ def test_without_a_quorum_marks_show_on_the_student_page_and_a_waiting_grade_can
         await year.issue()
         await laptop.leave()
         away = await laptop.restart_offline()
+        await issue_all(away, classroom.course, year.term, {classroom.students[0]: ReportText("50")})
         today = await school_today(away)
         for number in (1, 2):
             sent = await mark_lesson(away, classroom.course, LessonKey(today, number), {mia: Mark.ABSENT})
@@ -223,7 +224,6 @@ def test_without_a_quorum_marks_show_on_the_student_page_and_a_waiting_grade_can
         assert standing.attendance is not None
         assert (standing.attendance.absent, standing.concerns.absent) == (2, 2)
 
-        await issue_all(away, classroom.course, year.term)
         sheet = await year.grades(away)
         await issuing.withdraw_reports(away, sheet, sheet.lines[:1])
         await laptop.sync()

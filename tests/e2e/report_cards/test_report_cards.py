@@ -430,7 +430,7 @@ def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Classroom)
             await issue_all(teacher, lab.course, year.term, {mia: ReportText(grade, "")})
         assert (await year.states())[0] is IssueState.WAITING
         cards = await year.cards()
-        with pytest.raises(InvalidInputError, match="unavailable"):
+        with pytest.raises(InvalidInputError, match="waiting to sync"):
             await signing.sign_cards(ines, cards, cards.lines)
         await lab.school.nodes[1].restart()
 

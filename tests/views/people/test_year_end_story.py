@@ -208,6 +208,7 @@ def issue_grades(omar: Actor) -> None:
 def end_year(ines: Actor) -> None:
     ines.press("nav.school_settings")
     ines.press("settings.close_term")
+    ines.wait_until(ines.find("close_term.ok").isEnabled)
     ines.press("close_term.ok", settle=False)
     ines.reauthenticate()
     ines.wait_until_closed("close_term")

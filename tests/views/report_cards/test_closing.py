@@ -4,13 +4,19 @@ from pathlib import Path
 
 from pypdf import PdfReader
 
+from lms_desktop.client.courses.course import add_assignment, create_course, enrol
 from lms_desktop.client.inbox import InboxKind
+from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE
-from tests.support.report_cards import release_all
+from tests.support.report_cards import add_tutor_group, release_all
+from tests.support.script_grading import grade
+from tests.support.terms import define_terms
 from tests.views.navigation import go
 from tests.views.report_cards.term_end import TermEnd
 
@@ -78,3 +84,27 @@ def test_from_the_schools_scale_to_a_resit(open_app, tmp_path: Path) -> None:
     omar.wait_for_text("was “8/20” and is now “12/20”.")
     omar.press("report_cards.release")
     assert "may be out of date" in omar.visible_text(omar.dialog("sign_cards"))
+
+
+def test_the_checklist_leads_to_each_step_and_each_names_a_draft(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.window.session
+
+    async def prepare() -> int:
+        await define_terms(session)
+        (mia,) = (row.person for row in await list_accounts(session) if row.username == "mia")
+        course_id = (await create_course(session, Course("Acting", "", ""))).record_id
+        await enrol(session, course=course_id, students=(mia,))
+        content = Assignment("Monologue", "", None, await session.now_ms() + 60_000, session.zone, 1000)
+        sent = await add_assignment(session, course=course_id, content=content)
+        await grade(session, sent.record_id, mia, 1000)
+        return await add_tutor_group(session, session, [mia])
+
+    group = ines.run(prepare())
+    go(ines, Route("report_cards", group))
+    for task, dialog in (("release", "sign_cards"), ("close", "close_term")):
+        ines.press("report_cards.checklist")
+        ines.wait_for_text("Unresolved: 1 · Not issued: 1")
+        ines.press(f"term_checklist.{task}.0")
+        ines.wait_for_text("“Monologue”: Draft grade")
+        ines.press(f"{dialog}.cancel")

@@ -58,7 +58,7 @@ from tests.web.chromium import see, tap
 
 MIAS_CARD = """
     Harbour School Report card Autumn (2027–28)
-    Student: Mia Larsen Student number: mia Class: 8B
+    Student: Mia Larsen Class: 8B
     Dates: 16 August 2027 to 17 December 2027
     Attendance: Attended 2 of 2 lessons
     History Omar Haddad {history} 9/9 Argues from the sources.
@@ -68,7 +68,7 @@ MIAS_CARD = """
 """
 YUSUFS_CARD = """
     Harbour School Report card Autumn (2027–28)
-    Student: Yusuf Demir Student number: yusuf Class: 8B
+    Student: Yusuf Demir Class: 8B
     Dates: 16 August 2027 to 17 December 2027
     Attendance: Attended 1 of 2 lessons, 1 unexcused absence
     History Omar Haddad 72.5% (C) 8/10 Caught up well. Be polite in debates.

@@ -159,6 +159,11 @@ class SetRecordsKeeper(Action):
 
 
 @dataclass(frozen=True)
+class RankCards(Action):
+    """Turn on coefficients and positions for the school's cards."""
+
+
+@dataclass(frozen=True)
 class ImportRoster(Action):
     """Import one file, answer its questions truthfully and confirm no removals."""
 
@@ -300,6 +305,21 @@ class Grade(Action):
     course: Course
     assignment: Assignment
     points: dict[str, int]
+
+
+@dataclass(frozen=True)
+class Evening(Action):
+    """A teacher marks without a quorum, is refused Issue all, and releases the grades once they sync."""
+
+    action: Grade
+
+
+@dataclass(frozen=True)
+class SetCoefficient(Action):
+    """Change the coefficient, in hundredths, with which a course issues grades from now on."""
+
+    course: Course
+    coefficient: int
 
 
 @dataclass(frozen=True)

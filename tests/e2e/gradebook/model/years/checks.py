@@ -14,7 +14,8 @@ from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.records import load_records
 from lms_desktop.client.report_cards.checking import CardVerdict, check_code
 from lms_desktop.client.report_cards.own_cards import load_own_cards
-from lms_desktop.client.report_cards.transcripts import load_transcript
+from lms_desktop.client.report_cards.results import card_results, year_results
+from lms_desktop.client.report_cards.transcripts import group_by_year, load_transcript
 from lms_desktop.school.report_cards.cards import CardSubject, ReportCard, list_released_cards
 from lms_desktop.school.report_cards.term_reports import AttendanceCounts
 from tests.e2e.gradebook.model.checks import expect
@@ -154,21 +155,41 @@ def _report(subject: CardSubject) -> Report | None:
         return None
     override = subject.marks.current.value if subject.override else None
     return Report(
-        figures.term.percent, override, figures.year.percent, figures.missing, _attendance(figures.attendance)
+        figures.term.percent,
+        override,
+        figures.year.percent,
+        figures.missing,
+        _attendance(figures.attendance),
+        subject.marks.coefficient,
     )
 
 
 def _card(card: ReportCard) -> Card:
     text = card.text
+    results = card_results(text)
+    position = text.table.position
+    former = {subject.marks.course for subject in text.table.former_subjects}
+    # Only some signers can read a term that was spent in another class. Its own card has its mean.
+    means = [None if former & term.marks.keys() else term.mean.value for term in results.terms.values()]
     return Card(
         name=text.student.partition(" (")[0],  # A username follows the name of a classmate's namesake.
         class_title=text.group,
         teachers={subject.title: subject.teacher for subject in text.subjects},
         reports={subject.title: _report(subject) for subject in text.subjects},
         earlier={
-            subject.title: tuple(mark.value for mark in subject.marks.terms[:-1]) for subject in text.subjects
+            subject.title: tuple(
+                zip(
+                    (mark.value for mark in subject.marks.terms[:-1]),
+                    subject.marks.coefficients,
+                    strict=False,
+                )
+            )
+            for subject in text.subjects
         },
         attendance=_attendance(text.attendance),
+        years={subject.title: subject.marks.year.value for subject in text.subjects},
+        means=(*means, results.year.mean.value if results.year else None),
+        position=(position.place, position.ranked, position.is_tied) if position else None,
     )
 
 
@@ -205,6 +226,34 @@ async def _check_own_cards(driver: Driver, oracle: Oracle, student: str) -> None
     expect(f"other readers of the cards of {student}", readers - {student}, set())
 
 
+def _check_transcript_tables(driver: Driver, oracle: Oracle, student: str, cards: list[ReportCard]) -> None:
+    """Each year has one table, with its cards' means and a result that contradicts none of their marks."""
+    predicted = {
+        term: oracle.cards[term, student][-1] for term in oracle.terms if (term, student) in oracle.cards
+    }
+    years = sorted({term.year for term in predicted})
+    for year, own in zip(years, group_by_year(cards), strict=True):
+        results = year_results([card.text for card in own])
+        *earlier, last = (term for term in predicted if term.year == year)
+        for term in (*earlier, last):
+            mean = results.terms[driver.terms[term].id].mean.value
+            expect(f"mean of {term} in the transcript of {student}", mean, predicted[term].means[-2])
+        if any(predicted[term].class_title != predicted[last].class_title for term in earlier):
+            continue
+        pairs = [
+            (report.total, predicted[last].earlier[title][term.number][0])
+            for term in earlier
+            for title, report in predicted[term].reports.items()
+            if report
+        ]
+        is_consistent = all(len(set(pair) - {None}) < 2 for pair in pairs)
+        expect(
+            f"result of year {year} in the transcript of {student}",
+            results.year.mean.value if results.year else None,
+            predicted[last].means[-1] if is_consistent else None,
+        )
+
+
 async def check_documents(driver: Driver, oracle: Oracle) -> None:
     """Check the number on every printed card, every transcript, and the archives that had a card replaced."""
     for (term, student), codes in driver.card_codes.items():
@@ -223,6 +272,7 @@ async def check_documents(driver: Driver, oracle: Oracle) -> None:
             f"transcript of {student}", list(map(_card, transcript.cards)), _current_cards(oracle, student)
         )
         expect(f"gaps in the transcript of {student}", transcript.unreadable, [])
+        _check_transcript_tables(driver, oracle, student, transcript.cards)
     corrected = {student for (_term, student), versions in oracle.cards.items() if len(versions) > 1}
     for student in sorted(corrected - oracle.inactive):
         path = driver.school.folder / f"{student}.zip"

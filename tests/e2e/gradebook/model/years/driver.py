@@ -1,8 +1,8 @@
 """Performs actions through the client API, as the screens do. It never consults the oracle."""
 
 from collections import defaultdict
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from datetime import date, datetime, time
 from functools import cached_property, partial, singledispatchmethod
@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 from msgspec import structs
 
 from lms_desktop.assessment.grading_scheme import TermWeight
@@ -23,7 +24,7 @@ from lms_desktop.client.courses import copy, years
 from lms_desktop.client.courses.course import add_assignment, create_course, list_courses
 from lms_desktop.client.courses.scheme import load_latest_scheme
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -36,6 +37,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
 from lms_desktop.client.report_cards import class_cards, issuing, signing
+from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.closing import close_terms
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.rollover import course_setup, starting
@@ -49,6 +51,7 @@ from lms_desktop.school.courses import assignments, courses
 from lms_desktop.school.deadlines import from_local
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.report_cards.card_style import CardStyle
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.years import ALL_COURSES, SchoolYear
 from tests.e2e.gradebook.model.years import actions, classwork
@@ -62,10 +65,12 @@ from tests.e2e.gradebook.model.years.actions import (
     Term,
 )
 from tests.e2e.gui.term import clock
-from tests.e2e.lab import has_blob
+from tests.e2e.lab import has_blob, sign_in
+from tests.e2e.laptop import create_laptop_node, join_laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support import accounts, year_archives
 from tests.support.attendance import mark_lesson
+from tests.support.exam_attempts import wait_for_quorum
 from tests.support.polling import eventually
 
 
@@ -98,6 +103,11 @@ class Driver:
         self._teachers: dict[Group, str] = {}
         self._clock_file = clock_file
         self._today = date.min
+        self._laptop: DemoNode | None = None
+
+    def close(self) -> None:
+        if self._laptop is not None:
+            self._laptop.close()
 
     @property
     def admin(self) -> Session:
@@ -238,6 +248,10 @@ class Driver:
     async def _set_records_keeper(self, action: actions.SetRecordsKeeper) -> None:
         keeper_id = self.id_of(action.person)
         await class_teachers.set_records_keeper(self.admin, person=keeper_id, recovery_key=self._recovery_key)
+
+    @perform.register
+    async def _rank_cards(self, action: actions.RankCards) -> None:
+        await save_card_style(self.admin, CardStyle(uses_coefficients=True, shows_position=True))
 
     @perform.register
     async def _import_roster(self, action: actions.ImportRoster) -> None:
@@ -421,8 +435,56 @@ class Driver:
         await settings.save_scheme(teacher, course=course_id, scheme=scheme, replaces=version)
 
     @perform.register
+    async def _set_coefficient(self, action: actions.SetCoefficient) -> None:
+        await issuing.set_coefficient(
+            self.teacher(action.course), course=self.course_ids[action.course], coefficient=action.coefficient
+        )
+
+    @perform.register
     async def _grade(self, action: actions.Grade) -> None:
         teacher = self.teacher(action.course)
+        await _release_drafts(teacher, await self._save_drafts(teacher, action))
+
+    @perform.register
+    async def _evening(self, action: actions.Evening) -> None:
+        course = action.action.course
+        term = self.terms[Term(course.year, action.action.assignment.term_number)]
+        async with self._without_quorum(self.teacher(course)) as teacher:
+            assignment_id = await self._save_drafts(teacher, action.action)
+            sheet = await issuing.load_term_sheet(teacher, course=self.course_ids[course], term=term)
+            ready = [line for line in sheet.due_lines() if not sheet.obstacle(line)]
+            with pytest.raises(InvalidInputError, match="waiting to sync"):
+                await issuing.issue_reports(teacher, sheet, ready)
+        await _release_drafts(self.teacher(course), assignment_id)
+
+    @asynccontextmanager
+    async def _without_quorum(self, teacher: Session) -> AsyncIterator[Session]:
+        """Yield a teacher's session on the only computer that is on. Afterwards, her changes have synced."""
+        if self._laptop is None:
+            self._laptop = create_laptop_node(self.school)
+            await join_laptop(self._laptop, self.school, self.admin)
+        laptop = self._laptop
+        await laptop.restart()
+        applied = (await self.admin.status()).applied
+
+        async def has_caught_up() -> bool:
+            return (await laptop.status()).applied >= applied
+
+        await eventually(has_caught_up)
+        for node in (laptop, *self.school.nodes):
+            node.stop()
+        await laptop.restart()
+        away = await sign_in(self.school, teacher.person.username, laptop)
+        yield away
+        for node in self.school.nodes:
+            await node.restart()
+        await wait_for_quorum(away, True)
+        await settle_outbox(away)
+        away.sign_out()
+        laptop.stop()
+
+    async def _save_drafts(self, teacher: Session, action: actions.Grade) -> int:
+        """Type the points into the gradebook, and return the assignment's ID."""
         course_id = self.course_ids[action.course]
         book = await load_gradebook(teacher, course=course_id)
         column = [item.title for item in book.columns].index(action.assignment.title)
@@ -435,7 +497,7 @@ class Driver:
         assert not failed, failed
         row = book.columns[column].assignment
         assert row is not None
-        await _release_drafts(teacher, row.assignment)
+        return row.assignment
 
     @perform.register
     async def _take_attendance(self, action: actions.TakeAttendance) -> None:

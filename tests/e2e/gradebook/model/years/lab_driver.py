@@ -193,6 +193,18 @@ class LabDriver(Driver):
             if account.active and self.sessions[person].link in restarted:
                 await self._sign_in_again(person)
 
+    @asynccontextmanager
+    async def _without_quorum(self, teacher: Session) -> AsyncIterator[Session]:
+        others = [machine for machine in self._lab.machines if machine.link is not teacher.link]
+        await self.check_computers()
+        async with self._recovering():
+            for machine in others:
+                await asyncio.to_thread(machine.stop)
+            await wait_for_quorum(teacher, False)
+            yield teacher
+            for machine in others:
+                machine.start()
+
     async def _run_during_fault(self, action: actions.During) -> None:
         await self.sync()
         watched = _WatchedAction(self._lab, action)

@@ -5,6 +5,7 @@ about a date is answered with that date's membership. Totals are in hundredths o
 """
 
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import date
 from fractions import Fraction
@@ -28,6 +29,8 @@ from tests.e2e.gradebook.model.years.actions import (
 
 NEXT_CLASS = {"7A": "8A", "8A": None}
 """The class to which each class moves up. The students of the last one leave."""
+Weighted = tuple[int | None, int]
+"""A total and its weight."""
 
 
 class Attendance(NamedTuple):
@@ -45,6 +48,7 @@ class Report(NamedTuple):
     year_so_far: int | None
     missing: int
     attendance: Attendance
+    coefficient: int
 
     @property
     def total(self) -> int | None:
@@ -56,15 +60,59 @@ class Card(NamedTuple):
 
     Attributes:
         reports: None stands for "No grade yet".
-        earlier: The totals that were issued in the year's earlier terms.
+        earlier: The total and coefficient that were issued in each of the year's earlier terms.
+        years: The year's totals, which the first term's card does not have.
+        means: One for each term up to the card's own, and then the year's.
+        position: The place, the number of ranked students, and whether the place is shared.
     """
 
     name: str
     class_title: str
     teachers: dict[str, str]
     reports: dict[str, Report | None]
-    earlier: dict[str, tuple[int | None, ...]]
+    earlier: dict[str, tuple[Weighted, ...]]
     attendance: Attendance
+    years: dict[str, int | None]
+    means: tuple[int | None, ...] = ()
+    position: tuple[int, int, bool] | None = None
+
+
+def _mean(totals: Iterable[Weighted]) -> int | None:
+    pairs = [(total, weight) for total, weight in totals if total is not None]
+    whole = sum(weight for _total, weight in pairs)
+    return round_half_up(Fraction(sum(total * weight for total, weight in pairs), whole)) if pairs else None
+
+
+def _weighted(report: Report | None) -> Weighted:
+    return (report.total, report.coefficient) if report else (None, 100)
+
+
+def _graded(card: Card) -> set[str]:
+    return {title for title, report in card.reports.items() if report and report.total is not None}
+
+
+def _rank(cards: dict[str, Card]) -> dict[str, Card]:
+    """Give a position to each student who has a total in every subject in which a classmate has one."""
+    counted = {title for card in cards.values() for title in _graded(card)}
+    means = {student: card.means[-2] or 0 for student, card in cards.items() if _graded(card) == counted}
+    if not counted or len(means) < 3 or any(None in card.reports.values() for card in cards.values()):
+        return cards
+    ranked = dict(cards)
+    for student, mean in means.items():
+        place = 1 + sum(other > mean for other in means.values())
+        is_tied = sum(other == mean for other in means.values()) > 1
+        ranked[student] = cards[student]._replace(position=(place, len(means), is_tied))
+    return ranked
+
+
+def _correct(signed: Card, card: Card) -> Card:
+    """Return a closed term's new card. It keeps its names, attendance and position."""
+    position = signed.position if _graded(signed) <= _graded(card) else None
+    if None in signed.reports.values():
+        position = card.position
+    return signed._replace(
+        reports=card.reports, earlier=card.earlier, years=card.years, means=card.means, position=position
+    )
 
 
 @dataclass
@@ -74,6 +122,7 @@ class Book:
     Attributes:
         submitted: The assignments that have received work, even if it has since been erased.
         issuers: The teacher who issued each of `reports`.
+        bases: The total and weight of each term when each of `reports` was issued.
     """
 
     assignments: tuple[Assignment, ...] = ()
@@ -84,6 +133,8 @@ class Book:
     points: dict[tuple[Assignment, str], int] = field(default_factory=dict)
     reports: dict[tuple[Term, str], Report] = field(default_factory=dict)
     issuers: dict[tuple[Term, str], str] = field(default_factory=dict)
+    bases: dict[tuple[Term, str], list[Weighted]] = field(default_factory=dict)
+    coefficient: int = 100
 
     def work_for(self, assignment: Assignment) -> dict[str, str]:
         """Return what each student submitted."""
@@ -121,6 +172,9 @@ class Oracle:
         self.books: dict[Course, Book] = {}
         self.marks: defaultdict[tuple[Group, str], dict[date, Mark]] = defaultdict(dict)
         self.cards: dict[tuple[Term, str], list[Card]] = {}
+        self._ranks_cards = False
+        self._corrected_since_card: dict[tuple[Term, str], set[tuple[Course, Term]]] = {}
+        self._printed_earlier: dict[tuple[Term, str], dict[tuple[Course, Term], Weighted]] = {}
 
     # People and classes
 
@@ -218,11 +272,39 @@ class Oracle:
     def _weigh(self, course: Course, totals: list[int | None]) -> int | None:
         """Return the weighted mean of the totals of a year's first terms."""
         weights = self.books[course].term_weights or [1] * len(totals)
-        pairs = [(weight, total) for weight, total in zip(weights, totals, strict=False) if total is not None]
-        whole = sum(weight for weight, _total in pairs)
-        return (
-            round_half_up(Fraction(sum(weight * total for weight, total in pairs), whole)) if pairs else None
-        )
+        return _mean(zip(totals, weights, strict=False))
+
+    def _store_report(self, course: Course, term: Term, student: str, report: Report) -> None:
+        book = self.books[course]
+        book.reports[term, student] = report
+        book.issuers[term, student] = self.teachers[course]
+        totals = [
+            self.term_total(course, each, student) for each in self.terms_of(term.year)[: term.number + 1]
+        ]
+        book.bases[term, student] = list(zip(totals, book.term_weights or [1] * len(totals), strict=False))
+        if term in self.closed:
+            for later in self.terms_of(term.year)[term.number + 1 :]:
+                if (later, student) in self.cards:
+                    self._corrected_since_card[later, student].add((course, term))
+
+    def _card_year(self, book: Book, term: Term, student: str) -> int | None:
+        """Return the year from the grades as they are issued now, by the weights of this term's report."""
+        if term.number == 0 or (term, student) not in book.reports:
+            return None
+        totals = []
+        for number, (total, weight) in enumerate(book.bases[term, student]):
+            report = book.reports.get((Term(term.year, number), student))
+            totals.append((report.total if report else total, weight))
+        return _mean(totals)
+
+    def _readable_earlier(self, signer: str, term: Term, student: str) -> dict[tuple[Course, Term], Weighted]:
+        """Return the year's earlier grades that a signer can read, including those from another class."""
+        return {
+            (course, earlier): _weighted(report)
+            for course in self.courses(term.year)
+            for (earlier, owner), report in self.books[course].reports.items()
+            if owner == student and earlier < term and signer in self.key_holders(course.school_class)
+        }
 
     def _current_report(self, course: Course, term: Term, student: str, override: int | None) -> Report:
         calculated = self._calculate(course, term, student)
@@ -236,12 +318,13 @@ class Oracle:
             year_so_far=self._weigh(course, totals),
             missing=len(self._missing(course, term, student)),
             attendance=self.attendance(course, term, student),
+            coefficient=self.books[course].coefficient,
         )
 
     def _current_card(self, school_class: SchoolClass, term: Term, student: str) -> Card:
         attendance = self.attendance(school_class, term, student)
         names = self.names | self.closed.get(term, {})
-        card = Card(names[student], school_class.title, {}, {}, {}, attendance)
+        card = Card(names[student], school_class.title, {}, {}, {}, attendance, {})
         for course, book in self.books.items():
             if course.school_class == school_class:
                 earlier = [
@@ -250,8 +333,14 @@ class Oracle:
                 issuer = book.issuers.get((term, student))
                 card.teachers[course.title] = names[issuer] if issuer else self.names[self.teachers[course]]
                 card.reports[course.title] = book.reports.get((term, student))
-                card.earlier[course.title] = tuple(report.total if report else None for report in earlier)
-        return card
+                card.earlier[course.title] = tuple(map(_weighted, earlier))
+                card.years[course.title] = self._card_year(book, term, student)
+        columns = [[own[number] for own in card.earlier.values()] for number in range(term.number)]
+        columns.append(list(map(_weighted, card.reports.values())))
+        columns.append(
+            [(card.years[title], report.coefficient) for title, report in card.reports.items() if report]
+        )
+        return card._replace(means=tuple(map(_mean, columns)))
 
     # Actions
 
@@ -474,8 +563,7 @@ class Oracle:
                 override = 100 * action.overrides[student]
             report = self._current_report(action.course, action.term, student, override)
             if report != old:
-                book.reports[action.term, student] = report
-                book.issuers[action.term, student] = self.teachers[action.course]
+                self._store_report(action.course, action.term, student, report)
 
     @apply.register
     def _resit(self, action: actions.Resit) -> None:
@@ -485,20 +573,38 @@ class Oracle:
         report = self._current_report(action.course, action.term, action.student, override)
         if override is not None:
             report = book.reports[key]._replace(override=override, year_so_far=report.year_so_far)
-        book.reports[key] = report
-        book.issuers[key] = self.teachers[action.course]
+        report = report._replace(coefficient=book.reports[key].coefficient)
+        self._store_report(action.course, action.term, action.student, report)
+
+    @apply.register
+    def _rank_cards(self, action: actions.RankCards) -> None:
+        self._ranks_cards = True
+
+    @apply.register
+    def _set_coefficient(self, action: actions.SetCoefficient) -> None:
+        self.books[action.course].coefficient = action.coefficient
 
     @apply.register
     def _sign_cards(self, action: actions.SignCards) -> None:
-        for student in self.term_students(action.school_class, action.term):
-            card = self._current_card(action.school_class, action.term, student)
-            versions = self.cards.setdefault((action.term, student), [card])
+        term = action.term
+        students = self.term_students(action.school_class, term)
+        cards = {student: self._current_card(action.school_class, term, student) for student in students}
+        for student, card in (_rank(cards) if self._ranks_cards else cards).items():
+            versions = self.cards.setdefault((term, student), [card])
             signed = versions[-1]
-            if action.term in self.closed:
-                if card.reports != signed.reports:
-                    versions.append(signed._replace(reports=card.reports, earlier=card.earlier))
-            elif card._replace(name=signed.name, teachers=signed.teachers) != signed:
-                versions.append(card)
+            earlier = self._readable_earlier(self.teachers[action.school_class], term, student)
+            printed = self._printed_earlier.setdefault((term, student), earlier)
+            corrected = self._corrected_since_card.setdefault((term, student), set()) & earlier.keys()
+            if term in self.closed:
+                has_resit = any(earlier[key][0] != printed.get(key, _weighted(None))[0] for key in corrected)
+                is_outdated = has_resit or card.reports != signed.reports
+            else:
+                is_outdated = card._replace(name=signed.name, teachers=signed.teachers) != signed
+                is_outdated |= any(earlier[key] != printed[key] for key in earlier.keys() & printed)
+            if is_outdated:
+                versions.append(_correct(signed, card) if term in self.closed else card)
+                self._printed_earlier[term, student] = earlier
+                self._corrected_since_card[term, student].clear()
 
     @apply.register
     def _grade_during_closing(self, action: actions.GradeDuringClosing) -> None:
@@ -506,5 +612,7 @@ class Oracle:
         self.apply(action.grade)
 
     @apply.register
-    def _interrupted(self, action: actions.Interrupted | actions.During | actions.WhileOff) -> None:
+    def _interrupted(
+        self, action: actions.Interrupted | actions.During | actions.WhileOff | actions.Evening
+    ) -> None:
         self.apply(action.action)

@@ -39,7 +39,9 @@ async def open_school(folder: Path, machines: tuple[str, ...] = ("A",)) -> Async
         _shared_clock(clock_file) as command,
         closing(DemoSchool(folder / "school", machines, command=command)) as school,
     ):
-        yield Driver(school, await school.create_cluster(), clock_file)
+        admin = await school.create_cluster()
+        with closing(Driver(school, admin, clock_file)) as driver:
+            yield driver
 
 
 @asynccontextmanager

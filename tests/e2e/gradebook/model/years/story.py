@@ -40,6 +40,10 @@ ASSIGNMENTS = (
     Assignment("Essay 2", term_number=1, due_after=30, points=30),
     Assignment("Exam 2", term_number=1, due_after=93, points=80),
 )
+COEFFICIENTS = (200, 350)
+"""The coefficient of Maths in 8A in each term."""
+EVENING_WORK = ("Maths 7A", "Exam 1")
+"""The course and assignment that are marked after school each year."""
 _FIRST_NAMES = ("Amina", "Ben", "Chloe", "Dev", "Eve", "Farid", "Greta", "Hiro", "Ida", "Jonas")
 _SURNAMES = ("Said", "Otieno", "Mwangi", "Patel", "Kim", "Noor", "Berg", "Sato", "Moe", "Silva")
 
@@ -146,6 +150,7 @@ class StoryWriter:
     def _found_school(self) -> Iterator[Action]:
         yield actions.GoTo(self._first_day - WEEK)
         yield actions.AddYear(0, self._calendars[0])
+        yield actions.RankCards()
         for _ in range(3):
             yield self._new_teacher()
         rows = tuple(map(self._new_student, ["7A"] * 3 + ["8A"] * 2))
@@ -162,6 +167,7 @@ class StoryWriter:
 
     def _teach(self, term: Term) -> Iterator[Action]:
         self._term = term
+        yield actions.SetCoefficient(Course(SchoolClass(term.year, "8A"), "Maths"), COEFFICIENTS[term.number])
         for assignment in ASSIGNMENTS:
             if assignment.term_number == term.number:
                 yield actions.GoTo(self.school.due(term.year, assignment) + DAY)
@@ -179,7 +185,8 @@ class StoryWriter:
             graded = [student for student in students if not self._happens(0.3)]
             if graded and isinstance(group, Course):
                 points = {student: self._random.randint(1, assignment.points) for student in graded}
-                yield actions.Grade(group, assignment, points)
+                grade = actions.Grade(group, assignment, points)
+                yield actions.Evening(grade) if (group.title, assignment.title) == EVENING_WORK else grade
 
     def _term_end_steps(self) -> list[Step]:
         term = self._term
@@ -449,6 +456,9 @@ class StoryWriter:
             percent = None if self._happens(0.3) else self._random.randint(1, 100)
             yield actions.Resit(course, term, student, percent)
             yield actions.SignCards(course.school_class, term)
+            for later in self.school.terms_of(term.year)[term.number + 1 :]:
+                if (later, student) in self.school.cards:
+                    yield actions.SignCards(course.school_class, later)
 
     def _revisit_term(self) -> Iterator[Action]:
         """Issue and sign an earlier term again, which must do only what was left undone."""
