@@ -192,8 +192,10 @@ async def _open_course(
     session: Session, course: int, kits: Sequence[RecoveryKey]
 ) -> tuple[_OpenedKeys, list[StaffAccessRow]]:
     # The keys are read before the staff, so nodes reject the command if the staff changes in between.
-    # A second kit may open earlier keys that even a holder lacks.
-    if not kits or (len(kits) == 1 and await can_open_keys(session, course=course)):
+    # The course's kit is preferred, because after a forged repair even a holder may lack the earlier keys.
+    needed = {kit.encryption for kit in await session.query(get_course_kit, course)}
+    has_kit = any(kit.encryption.public in needed for kit in kits)
+    if not kits or (not has_kit and await can_open_keys(session, course=course)):
         keys = _OpenedKeys(await load_newest_keys(session, course))
     else:
         keys = await _open_with_kits(session, course, kits)
