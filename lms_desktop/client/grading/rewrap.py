@@ -312,6 +312,10 @@ class Rewrapper:
         reset_since = 0  # Autosaves do not expire, so any reset may have left some.
         rows = await self._session.query(list_stale_students, course, tuple(by_student), reset_since)
         recently = await self._session.now_ms() - RECENT_RESET_MS
+        # A doubtful key is replaced only for a confirmed student, so it too calls for a confirmation.
+        unconfirmed = {row.student for row in rows if not row.is_confirmed}
+        doubtful = await self._session.query(list_doubtful_items, course) if unconfirmed else []
+        blocked = unconfirmed & {item.recipient for item in doubtful}
         stale = []
         for row in rows:
             if taught.only is not None and row.student not in taught.only:
@@ -323,7 +327,8 @@ class Rewrapper:
                 for override in by_student.get(row.student, ())
                 if override.content.key < row.first_key
             ]
-            if row.items or row.is_withheld or earlier or await self._find_autosave_keys(course, row):
+            is_waiting = row.is_withheld or row.student in blocked
+            if row.items or is_waiting or earlier or await self._find_autosave_keys(course, row):
                 stale.append((row, earlier))
         return stale
 
