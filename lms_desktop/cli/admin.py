@@ -2,7 +2,7 @@
 
     lms-desktop admin backup FOLDER [--keep N] [--data DIR]     back up the school
     lms-desktop admin list FOLDER                               list backups
-    lms-desktop admin check FOLDER [--list NAME] [--open]       verify a backup
+    lms-desktop admin check FOLDER [--list NAME] [--open]       verify a backup, or test a restore
     lms-desktop admin repair [FOLDER ...] [--data DIR]          repair the school from what is left
     lms-desktop admin appoint [--data DIR]                      appoint an administrator with the recovery kit
     lms-desktop admin join FILE [--data DIR]                    rejoin a restored school
@@ -34,6 +34,7 @@ from lms_desktop.backup.format import BackupCounts
 from lms_desktop.backup.relay import TOKEN_VARIABLE, RelayedDestination
 from lms_desktop.backup.writer import WrittenBackup, write_backup, write_to
 from lms_desktop.cli import repair
+from lms_desktop.cli.backup_trial import run_trial
 from lms_desktop.cli.reporting import (
     CommandReport,
     ExitError,
@@ -44,12 +45,13 @@ from lms_desktop.cli.reporting import (
 )
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.machines.backup import summarize_contents
+from lms_desktop.client.machines.backup_trial import TrialReport
 from lms_desktop.client.machines.setup import SetupStatus, join_school
 from lms_desktop.client.node_client import NodeClient, is_listening
 from lms_desktop.client.people.recovery_kit import prepare_appointment
 from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.errors import Text, as_text, decode_line, translatable
-from lms_desktop.i18n import _, format_integer, ngettext, set_language_from_environment
+from lms_desktop.i18n import _, format_integer, ngettext, set_language, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.known_drives import require_known_drive
 from lms_desktop.node.backup.source import LedgerSource
@@ -72,7 +74,6 @@ from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
 )
-from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.wire import InvalidDataError
 
 POLL_INTERVAL_S: Final = 0.2
@@ -88,6 +89,9 @@ def main(arguments: Sequence[str]) -> int:
     if "--lines" not in arguments:
         set_language_from_environment()
     options = _parse_arguments(arguments)
+    if options.lines and options.run is _test:
+        set_language(options.language)
+        options.recovery_key = sys.stdin.readline()  # A thread reads the rest, to notice the app's exit.
     _run_in_background(options.lines)
     if options.run is _backup and not options.lines:
         return run_and_report(lambda: _report_backup(options), options)
@@ -156,8 +160,14 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
     check.add_argument("--list", help=_("backup file name (default: the latest)"))
     check.add_argument(
-        "--open", action="store_true", help=_("also decrypt the backup (prompts for the recovery key)")
+        "--open",
+        dest="run",
+        action="store_const",
+        const=_test,
+        help=_("restore the backup into a temporary folder (prompts for the recovery key)"),
     )
+    check.add_argument("--temp", type=Path, help=_("where to make that folder"))
+    check.add_argument("--language", help=argparse.SUPPRESS)
     repair.add_arguments(
         add_subcommand(
             "repair",
@@ -346,12 +356,30 @@ def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[Back
     return backups
 
 
-def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
+def _backup_to_check(options: argparse.Namespace) -> Path:
     path = _select_backup(options)
     if options.list is None:  # A damaged latest backup must not pass because an earlier one is good.
-        path = folders.list_backups(path.parent)[0].path
-    key = _prompt_recovery_key().encryption if options.open else None
-    header = folders.verify_backup(path, progress, key).header
+        return folders.list_backups(path.parent)[0].path
+    return path
+
+
+def _test(options: argparse.Namespace, _progress: ProgressCallback) -> TrialReport:
+    path = _backup_to_check(options)
+    if options.lines:
+        return run_trial(
+            path, options.recovery_key, options.temp, lambda step: _write_json_line({"step": step})
+        )
+    report = run_trial(path, getpass.getpass(_("Recovery key: ")), options.temp, print)
+    print(report.summary, *report.problems, sep="\n")
+    if report.problems:
+        raise BackupError(_("The test found problems. Make a new backup on a storage computer, and test it."))
+    print(translatable("{name} is intact.", name=path.name))
+    return report
+
+
+def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
+    path = _backup_to_check(options)
+    header = folders.verify_backup(path, progress).header
     message = translatable("{name} is intact.", name=path.name)
     if not options.lines:
         print(
@@ -467,10 +495,6 @@ def _select_backup(options: argparse.Namespace) -> Path:
         if backup.path.name == options.list:
             return backup.path
     raise BackupError(_("Backup not found in this folder"), location=options.list)
-
-
-def _prompt_recovery_key() -> RecoveryKey:
-    return RecoveryKey.parse(getpass.getpass(_("Recovery key: ")))
 
 
 # Output

@@ -9,6 +9,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.automatic_eraser import AutomaticEraser, submit_as_machine
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
+from lms_desktop.node.blobs.dismissed import DismissedFiles
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
@@ -106,6 +107,7 @@ class AppService:
         self.reconciler = BlobReconciler(
             store, swarm, partial(policy.required, cache.wanted), policy.gc_roots, online
         )
+        self._dismissed = DismissedFiles(me.folder)
         cache.on_evicted.append(self.reconciler.rescan)
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
@@ -173,7 +175,7 @@ class AppService:
         """Raise or clear the alarms about file storage. Call once a second."""
         store = self._store
         alarms = self._host.alarms
-        missing = self.reconciler.overdue_count if self._was_storage_node else 0
+        missing = self._dismissed.count_others(self.reconciler.overdue) if self._was_storage_node else 0
         alarms.set_if(bool(store.full_reason), Alarm.BLOB_STORE_FULL, reason=store.full_reason)
         alarms.set_if(self._cache.is_disk_low and not store.full_reason, Alarm.DISK_LOW)
         alarms.set_if(store.is_damaged or self.latest_values.is_damaged, Alarm.BLOB_STORE_DAMAGED)
@@ -225,6 +227,9 @@ class AppService:
             local.FetchChunk, lambda request: self._swarm.fetch_chunk(request.digest, self._online)
         )
         server.register(local.GetChunkProgress, lambda request: self._swarm.chunks.progress(request.digest))
+        server.register(
+            local.DismissMissingFiles, lambda _request: self._dismissed.dismiss(self.reconciler.overdue)
+        )
         server.register(local.ListStorageSpace, lambda _request: self._replicator.free_space())
 
     def _entry(self, request: local.GetEntry) -> local.CommittedEntry | None:

@@ -25,7 +25,7 @@ from lms_desktop.node.errors import (
     PeerError,
     RequestRejectedError,
 )
-from lms_desktop.node.machine.alarms import make_alarm
+from lms_desktop.node.machine.alarms import AlarmRegistry, make_alarm
 from lms_desktop.node.machine.boots import BootRegistry
 from lms_desktop.node.machine.data_dir import DataDirectory
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
@@ -50,7 +50,9 @@ from lms_desktop.node.recovery.archive import (
 )
 from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
+from lms_desktop.node.storage.database import list_quarantined
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.table_rebuild import rebuild_from_own_log
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
@@ -90,6 +92,7 @@ class Node:
         self._join_task: asyncio.Task[None] | None = None
         self._join_alarms: tuple[ActiveAlarm, ...] = ()
         """Why the last attempt to join failed, or how far a snapshot has been installed."""
+        self._has_rebuilt_tables = False
         self.machine_name = options.name
         self.lifecycle = Lifecycle()
 
@@ -157,6 +160,11 @@ class Node:
             write_startup_status(self._folder, message)
             on_progress(message)
 
+        def report_rebuild(percent: int) -> None:
+            message = translatable("Repairing this computer's records: {percent}%.", percent=percent)
+            write_startup_status(self._folder, message)
+            on_progress(message)
+
         clear_startup_status(self._folder)
         try:
             if upgrade.check_versions(self._folder):
@@ -166,6 +174,7 @@ class Node:
             self._provisioning = self._find_provisioning()
             interval = self._options.timeouts.snapshot_interval_entries
             storage = await upgrade.open_storage(self._folder, interval, report)
+            self._has_rebuilt_tables = await rebuild_from_own_log(storage, interval, report_rebuild)
             await upgrade.update_archives(self._folder, report)
         except (NodeError, OSError, sqlite3.Error) as error:
             clear_startup_status(self._folder)  # On a full disk, the error needs its space.
@@ -271,11 +280,21 @@ class Node:
             self._options,
             self.lifecycle,
         )
-        if self._storage.quarantined_path is not None:
-            self._member.host.alarms.set(Alarm.LEDGER_CORRUPT, file=self._storage.quarantined_path.name)
+        self._report_damage(self._member.host.alarms, cluster)
         if provisioning is not None and not provisioning.guest:
             self._member.host.on_role_change(self._delete_provisioning_if_connected)
         self._member.start()
+
+    def _report_damage(self, alarms: AlarmRegistry, cluster: ClusterInfo) -> None:
+        """Raise an alarm at every boot until a damaged database has been replaced."""
+        alarms.set_if(self._has_rebuilt_tables, Alarm.TABLES_REBUILT)
+        damaged = list_quarantined(self._storage.path)
+        if not damaged or self._storage.last_index:
+            return
+        if cluster.peers.keys() - {cluster.machine}:
+            alarms.set(Alarm.LEDGER_CORRUPT, file=damaged[0].name)
+        else:
+            alarms.set(Alarm.SOLE_LEDGER_CORRUPT, reason=damaged[0].name)
 
     def _delete_provisioning_if_connected(self) -> None:
         """Delete the provisioning file once a leader is known. A removed machine needs it to rejoin."""

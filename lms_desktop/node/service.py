@@ -12,10 +12,12 @@ import os
 import socket
 import sqlite3
 import sys
+import threading
 from collections.abc import MutableMapping
+from pathlib import Path
 
 from lms_desktop.errors import Text, as_text, encode_line, translatable
-from lms_desktop.node.errors import NodeError
+from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.machine.data_dir import (
     DataDirectory,
     adjust_ballast,
@@ -29,6 +31,8 @@ from lms_desktop.node.machine.unfrozen_volume import require_volume
 from lms_desktop.node.node import Node
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.recovery.archive import count_unsynced_work
+from lms_desktop.node.replication.maintenance import find_database_corruption
+from lms_desktop.node.storage import database
 from lms_desktop.system.logs import NODE_LOG, configure_logging
 from lms_desktop.system.shutdown import on_stop_request
 from lms_desktop.system.subprocesses import drop_privileges
@@ -64,12 +68,27 @@ def run(options: NodeOptions) -> int:
             runner.run(_serve(options, notifier))
     except (NodeError, InvalidDataError, OSError, sqlite3.Error) as error:
         _log.error("node exiting: %s", error)
+        _mark_ledger_if_damaged(options.data, error)
         line = encode_line(as_text(error)) if options.embedded else f"lms-desktop node: {error}"
         print(line, file=sys.stderr, flush=True)
         return error.exit_status if isinstance(error, NodeError) else EXIT_FAILURE
     except KeyboardInterrupt:
         return 0
     return 0
+
+
+def _mark_ledger_if_damaged(data: Path, error: Exception) -> None:
+    """Prevent a loop of crashes on damage that the brief check at startup does not reach."""
+    cause = error.__cause__ or error
+    if (
+        isinstance(error, DataVersionError)
+        or getattr(cause, "sqlite_errorcode", 0) & 0xFF != sqlite3.SQLITE_CORRUPT
+    ):
+        return
+    path = data / database.LEDGER_FILE
+    with contextlib.suppress(OSError, sqlite3.Error):
+        if find_database_corruption(path, threading.Event()) is not None:
+            database.mark_corrupt(path)
 
 
 def _reset(options: NodeOptions) -> None:

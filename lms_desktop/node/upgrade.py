@@ -129,7 +129,7 @@ async def open_storage(
             storage = LogStorage.open(folder)
             on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
             if not tables.are_current(storage.db) and (target := _replay_target(storage.db)):
-                await _rebuild(storage, *target, snapshot_interval, on_progress)
+                await replay(storage, *target, snapshot_interval, on_progress)
             migrations.record_program(storage.db)
             storage.commit()
             for db in others:
@@ -180,14 +180,17 @@ def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequenc
         db.rollback()
 
 
-async def _rebuild(
+async def replay(
     storage: LogStorage,
     applied: int,
-    digest: bytes,
+    digest: bytes | None,
     snapshot_interval: int,
     on_progress: Callable[[int], None],
 ) -> None:
-    """Recreate the derived tables up to `applied`, and commit if they have the same digest."""
+    """Recreate the derived tables up to `applied`, and commit if they have the `digest`, where it is known.
+
+    The other arguments and the errors are those of `open_storage`.
+    """
     db = storage.db
     path = storage.path
     if shutil.disk_usage(path.parent).free < _space_needed(path.parent):
@@ -209,7 +212,7 @@ async def _rebuild(
                 if percent != (percent := 100 * ledger.applied // applied):
                     on_progress(percent)
                 await asyncio.sleep(0)
-            if ledger.digest != digest:
+            if digest not in (None, ledger.digest):
                 raise migrations.update_failed_error(db, path, _CHANGED_RULES)
             migrations.record_program(db)
             storage.commit()

@@ -25,7 +25,8 @@ class Capability(Flag):
 
 ALL_CAPABILITIES: Final = ~Capability(0)
 SELF_REPAIR_REMEDY: Final = N_(
-    "Leave this computer on while it repairs itself from the others. If this happens again, replace its disk."
+    "Leave this computer on while it repairs itself from the others. If there is no other storage computer, "
+    "choose Repair the school. If this happens again, replace its disk."
 )
 REPAIR_REMEDY: Final = N_(
     "Turn on the other computers, and choose Repair the school on this one (lms-desktop admin repair). Its "
@@ -139,8 +140,8 @@ class Alarm(Enum):
             "repair it from."
         ),
         N_(
-            "Back up now, and export recent grades and submissions. Then restore the latest good backup on "
-            "another computer. See “If a backup is damaged” in the administrator's guide."
+            "Plug in your backup drives, turn on any other computers, and choose Repair the school "
+            "(lms-desktop admin repair). Then replace this computer's disk."
         ),
         Capability.REPLICATE,
     )
@@ -274,8 +275,8 @@ class Alarm(Enum):
         "blobs_missing",
         N_("Files that this storage computer has been unable to copy: {count}."),
         N_(
-            "Turn on any other computers, which may have them. If none does, ask the authors for their "
-            "copies. See the log file for details."
+            "Turn on any other computers, or plug in a backup drive and choose Repair the school. If no copy "
+            "is left, ask the authors for theirs, and dismiss this on the Computers page."
         ),
         self_healing=True,
     )
@@ -288,12 +289,11 @@ class Alarm(Enum):
         "backup_damaged",
         N_(
             "The school's records on this computer are damaged. Its latest backup is marked as damaged and "
-            "cannot be restored. Earlier good backups are kept."
+            "cannot restore the school by itself. Earlier good backups are kept."
         ),
         N_(
-            "Keep every backup drive. Back up on another storage computer or, if there is none, export "
-            "recent grades and submissions now. Then follow “If a backup is damaged” in the administrator's "
-            "guide."
+            "Keep every backup drive. Back up on another storage computer or, if there is none, plug in the "
+            "drives and choose Repair the school."
         ),
     )
     OUTBOX_CORRUPT = _AlarmSpec(
@@ -309,6 +309,12 @@ class Alarm(Enum):
             "downloaded from the other computers."
         ),
         SELF_REPAIR_REMEDY,
+        self_healing=True,
+    )
+    TABLES_REBUILT = _AlarmSpec(
+        "tables_rebuilt",
+        N_("This computer's database was damaged, and has been rebuilt from the school's history."),
+        N_("Make a backup now. If this happens again, replace the computer's disk."),
         self_healing=True,
     )
     SEGMENT_CORRUPT = _AlarmSpec(
@@ -401,7 +407,11 @@ PEER_COMPARISON_ALARMS: Final = frozenset(
     (Alarm.STATE_DIVERGED, Alarm.VOTERS_SPLIT, Alarm.LOG_DIVERGED, Alarm.FORK, Alarm.STRANDED)
 )
 """Alarms raised by comparing with peers. After a majority rollback they blame the wrong machines."""
+HALTING_ALARMS: Final = (Alarm.HALTED, Alarm.STATE_DIVERGED, Alarm.UNAUTHORISED_ERASURE, Alarm.UNVERIFIED_LOG)
+"""The machine has stopped because its own records are damaged, and accepts no new changes."""
+DAMAGE_ALARMS: Final = (*HALTING_ALARMS, Alarm.SOLE_LEDGER_CORRUPT)
 STORAGE_ALARMS: Final = (
+    *DAMAGE_ALARMS,
     Alarm.DISK_LOW,
     Alarm.BLOB_STORE_FULL,
     Alarm.BLOB_STORE_DAMAGED,

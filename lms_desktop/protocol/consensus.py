@@ -14,6 +14,11 @@ from msgspec import Meta
 
 from lms_desktop.wire import Count, Hash, InvalidDataError, Number, Record, decode, encode
 
+EARLIEST_PLAUSIBLE_MS = 1_767_225_600_000
+"""The earliest time that a correct clock can show: 2026-01-01, before this program existed.
+
+A clock with a flat battery resets to years earlier.
+"""
 ZERO_HEAD: Final = bytes(32)
 """The head before entry 1."""
 

@@ -25,6 +25,7 @@ from msgspec import Meta
 from lms_desktop.errors import Text, translatable
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import (
+    DAMAGE_ALARMS,
     PEER_COMPARISON_ALARMS,
     REPAIR_REMEDY,
     STORAGE_ALARMS,
@@ -412,12 +413,17 @@ class MachineInfo(Extensible):
     rules_version: int
     rolled_back: bool = False
     has_all_files: bool = False
-    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=16)] = ()
 
     @property
     def active(self) -> bool:
         """Whether the machine is still a cluster member."""
         return self.role != "removed"
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether the machine reports that its records need a repair."""
+        return any(alarm in DAMAGE_ALARMS for alarm in self.storage_alarms)
 
 
 class ClusterOverview(Extensible):
@@ -1073,6 +1079,10 @@ class VerifyBackup(AdminRequest):
     """Start verifying a backup, given the file name of its index."""
 
     name: str
+
+
+class DismissMissingFiles(AdminRequest):
+    """End this machine's alarm about the files that it lacks now. Another missing file raises it again."""
 
 
 class CancelBackup(AdminRequest):

@@ -210,7 +210,7 @@ class MachineStatus(Record, tag=6):
     announcement: SignedAnnouncement | None = None
     survivor: RollbackSurvivor | None = None
     forked: bool = False
-    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=16)] = ()
 
     @property
     def has_all_files(self) -> bool:
@@ -339,7 +339,7 @@ class PeerObservation(Record):
     ahead_ms: Annotated[int, Meta(ge=-MAX_TIME_MS, le=MAX_TIME_MS)]
     diverged_at: Count
     has_all_files: bool
-    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=16)] = ()
 
 
 class PolledStatus(Record):

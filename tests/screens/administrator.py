@@ -9,6 +9,7 @@ from msgspec import Raw, structs
 from lms_desktop.client.audit import erasure as erasure_api
 from lms_desktop.client.courses.years import years_named_by
 from lms_desktop.client.machines import machines as machines_api
+from lms_desktop.client.machines.backup_trial import TrialReport
 from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.client.machines.updates import UpdateProgress
 from lms_desktop.client.people import people as people_api
@@ -29,6 +30,7 @@ from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
+from lms_desktop.views.machines.backup_trial import BackupTrialDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
     ProvisioningFilesDialog,
@@ -203,3 +205,6 @@ async def administrator_screens(
     await wait_for_render(window)
     backups.show_state(BACKED_UP)
     camera.capture("backup-running", window)
+    trial = BackupTrialDialog(window, context, session.user_data)
+    trial.show_outcome(TrialReport("This backup restores Hill School.", ("Missing: Biology / Cells / Mia",)))
+    await camera.capture_dialog("backup-test", window, trial)

@@ -123,6 +123,16 @@ def flip_log_bit(data_dir: Path, index: int) -> None:
         db.execute("UPDATE raft_log SET payload = flip(payload) WHERE idx = ?", (index,))
 
 
+def lose_sector(data_dir: Path, table: str) -> None:
+    """Zero the first page of a table on a stopped node."""
+    with closing(sqlite3.connect(data_dir / LEDGER_FILE)) as db:
+        (page,) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (table,)).fetchone()
+        (size,) = db.execute("PRAGMA page_size").fetchone()
+    with (data_dir / LEDGER_FILE).open("r+b") as file:
+        file.seek((page - 1) * size)
+        file.write(bytes(size))
+
+
 def last_part(folder: Path, kind: PartKind) -> Path:
     """Return the last part of this kind in the latest good backup."""
     index = folders.latest_backup(folder)

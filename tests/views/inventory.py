@@ -27,6 +27,7 @@ from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.removed_items import RemovedItemsDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.machines.backup_trial import BackupTrialDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
     ProvisioningDialog,
@@ -153,6 +154,7 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         "ines",
         lambda a: HandOverDialog(a.window, a.page.context, courses=[load_course(a).row.course]),
     ),
+    "backup test": ("ines", lambda a: BackupTrialDialog(a.window, a.page.context, a.page.session.user_data)),
     "stick backup": ("ines", lambda a: StickBackupDialog(a.window, a.page.context)),
     "unsent work": ("omar", lambda a: UnsentWorkDialog(a.window, a.page.context)),
     "waiting changes": (

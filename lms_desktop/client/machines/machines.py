@@ -16,8 +16,10 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.consensus import EARLIEST_PLAUSIBLE_MS
 from lms_desktop.protocol.local import (
     AskTutor,
+    DismissMissingFiles,
     GetEntry,
     ListMachines,
     ListStorageSpace,
@@ -212,6 +214,11 @@ def format_storage_warning(machines: Sequence[MachineInfo], low: Collection[int]
         ),
     }
     return " ".join(text.format(names=listed) for text, listed in warnings.items() if listed)
+
+
+async def dismiss_missing_files(session: Session) -> None:
+    """End this machine's alarm about the files that it lacks now. Only an administrator may."""
+    await session.send_admin_request(DismissMissingFiles())
 
 
 def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str:
@@ -485,8 +492,6 @@ def _format_item_count(number: int) -> str:
     return ngettext("{n} unsynced item", "{n} unsynced items", number).format(n=number)
 
 
-EARLIEST_PLAUSIBLE_MS = 1_735_689_600_000
-"""The start of 2025. A clock that shows an earlier date has been reset, usually by a flat battery."""
 CLOCK_NOTICE_MS = 14 * DAY
 """How long a clock correction is reported afterwards."""
 
@@ -500,7 +505,7 @@ class ClockNotice:
 
 
 async def get_clock_notice(link: Link, status: NodeStatus) -> ClockNotice:
-    """Return a notice if cluster time is ahead of the real time or was recently corrected.
+    """Return a notice if the local date is impossible, or cluster time is or recently was ahead.
 
     Raises:
         ClientError: The node could not be queried.
@@ -510,12 +515,13 @@ async def get_clock_notice(link: Link, status: NodeStatus) -> ClockNotice:
         return ClockNotice()
     zone = rows[0].zone
     now = int(time.time() * 1000) + status.ahead_ms
-    if now < min(status.timestamp_ms, EARLIEST_PLAUSIBLE_MS):
+    if now < EARLIEST_PLAUSIBLE_MS:
         return ClockNotice(
             _(
-                "This computer's date is wrong: {time}. Set the date and time in the operating system's "
-                "settings. Until then, the school's clock stands still."
-            ).format(time=format_time_with_zone(now, zone)),
+                "This computer's date is wrong: it says that the year is {year}. The school's clock stands "
+                "still until you set the date and time in the system settings. If this happens at every "
+                "start, replace the computer's clock battery."
+            ).format(year=to_local(now, zone).year),
             is_ahead=True,
         )
     if status.timestamp_ms > now + 3 * MINUTE:

@@ -110,8 +110,8 @@ class BlobReconciler:
         self._scanned_index = 0
         self._must_rescan = False
         self._next_prune = 0.0
-        self.overdue_count = 0
-        """The number of required blobs whose download has been failing for a while."""
+        self.overdue: set[bytes] = set()
+        """The required blobs whose download has been failing for a while."""
         self._loss_count = store.loss_count
         self._scanned_at = -1, 0  # (applied index, loss count) at the last scan
         self._pruned_at = -1, -1  # the same at the last `_prune_missing`
@@ -250,7 +250,7 @@ class BlobReconciler:
         cutoff = now - OVERDUE_AFTER_INTERVALS * self._timeouts.blob_retry_interval_s
         for blob in self._missing.values():
             blob.is_overdue = blob.first_failed_at <= cutoff
-        self.overdue_count = sum(blob.is_overdue for blob in self._missing.values())
+        self.overdue = {digest for digest, blob in self._missing.items() if blob.is_overdue}
         due: dict[tuple[bool, bool], list[bytes]] = {}
         for digest in dict.fromkeys(
             chain(filter(self._missing.__contains__, self._materials), self._missing)

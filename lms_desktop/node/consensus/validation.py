@@ -11,12 +11,13 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from lms_desktop.node.ledger.clock_correction import EARLIEST_PLAUSIBLE_MS, ClockCorrection
+from lms_desktop.node.ledger.clock_correction import ClockCorrection
 from lms_desktop.node.machine.runtime import TIME_SYNC_GRACE_MS, Clock
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import SetClock
 from lms_desktop.protocol.consensus import (
     CONFIG_ENTRY_TYPES,
+    EARLIEST_PLAUSIBLE_MS,
     AppendEntries,
     Configuration,
     Entry,

@@ -11,7 +11,7 @@ Timestamps in the log, in recorded outcomes and in receipts never change.
 import sqlite3
 from typing import Final
 
-from lms_desktop.protocol.consensus import Entry
+from lms_desktop.protocol.consensus import EARLIEST_PLAUSIBLE_MS, Entry
 from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.wire import Count, Record, WireError, decode
@@ -20,11 +20,6 @@ MAX_UNNOTICED_MS: Final = 7 * DAY
 """How long the clocks may have been fast for a correction of cluster time to still be accepted.
 
 If the clocks' error is larger than this, the error is used as the limit instead.
-"""
-EARLIEST_PLAUSIBLE_MS: Final = 1_767_225_600_000
-"""The earliest time that a correct clock can show: 2026-01-01, before this program existed.
-
-A clock with a flat battery resets to years earlier.
 """
 
 

@@ -22,6 +22,7 @@ from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.causal_order import CausalOrder
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
 from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.protocol.alarms import HALTING_ALARMS, Alarm
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import rules
@@ -148,7 +149,8 @@ class OutboxDispatcher:
             A future that resolves once the item is on disk, or fails with `OutboxError` or `DiskFullError`.
 
         Raises:
-            OutboxError: The author is unknown, or the sequence number is used or follows a gap.
+            OutboxError: The author is unknown, the sequence number is used or follows a gap, or this
+                machine has halted.
             InvalidDataError: The command is malformed.
         """
         envelope = _parse_command(raw)
@@ -165,6 +167,7 @@ class OutboxDispatcher:
             future: asyncio.Future[Item] = self._loop.create_future()
             future.set_result(existing)
             return future
+        self._refuse_if_halted()
         if not self._has_predecessor(envelope):
             raise OutboxError(
                 "seq_gap", translatable("An earlier change is missing"), hint=translatable("Try again.")
@@ -173,6 +176,16 @@ class OutboxDispatcher:
         saved = self._outbox.save(item, self._signature_check(envelope))
         saved.add_done_callback(partial(self._on_saved, item))
         return saved
+
+    def _refuse_if_halted(self) -> None:
+        """After a majority rollback, the machine that appears to have diverged may be the correct one."""
+        alarms = self._host.alarms
+        if any(alarm in alarms for alarm in HALTING_ALARMS) and Alarm.MAJORITY_ROLLBACK not in alarms:
+            raise OutboxError(
+                "outbox_failed",
+                translatable("This was not saved, because this computer's records are damaged"),
+                hint=translatable("Use another computer, and ask your administrator to repair this one."),
+            )
 
     def drop(self, raw: bytes) -> asyncio.Future[Item]:
         """Replace a pending item with a `Void` signed by its author. Returns and raises like `submit`."""

@@ -2,7 +2,7 @@
 
 The work runs in small steps on the event loop, with file I/O on a thread. A corrupt segment raises an alarm,
 is quarantined and is downloaded again. Corruption in the database restarts the node as a new incarnation with
-an empty log, which it replicates from its peers.
+an empty log, which it replicates from its peers. The only voter replays its own log (`table_rebuild`).
 """
 
 import asyncio
@@ -88,7 +88,7 @@ class LogMaintenance:
                     await self._repair_segment(self._host.health.corruption)
                 await self._scrub()
                 if integrity_check.done() and (problem := integrity_check.result()) is not None:
-                    self._on_database_corrupt(problem)
+                    self._on_database_corrupt(problem, is_log_intact=await self._is_log_intact())
                     return
         finally:
             stop.set()
@@ -266,10 +266,21 @@ class LogMaintenance:
         with contextlib.suppress(OSError):
             await asyncio.to_thread(self._storage.segments.remove_quarantined, number)
 
-    def _on_database_corrupt(self, reason: str) -> None:
-        """Restart with an empty log, or only raise an alarm if there is no other voter to recover from."""
+    async def _is_log_intact(self) -> bool:
+        def check_tables() -> None:
+            with contextlib.closing(database.connect_reader(self._storage.path)) as db:
+                database.check_log_tables(db)
+
+        try:
+            await asyncio.to_thread(check_tables)
+        except sqlite3.DatabaseError:
+            return False
+        return self._corrupt_segment < 0 and Alarm.SOLE_LEDGER_CORRUPT not in self._host.alarms
+
+    def _on_database_corrupt(self, reason: str, *, is_log_intact: bool = False) -> None:
+        """Restart with a new database, unless neither another voter nor the local log could fill it."""
         _log.error("the ledger database is corrupt: %s", reason)
-        if set(self._host.voters) <= {self._host.machine}:
+        if set(self._host.voters) <= {self._host.machine} and not is_log_intact:
             self._host.alarms.set(Alarm.SOLE_LEDGER_CORRUPT, reason=reason)
             return
         database.mark_corrupt(self._storage.path)

@@ -84,6 +84,18 @@ segment's configurations in `raft_history`. `raft_erasures` has the tombstones t
 See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
 MIGRATIONS: Final = (_VERSION_1,)
+LOG_TABLES: Final = (
+    "raft_meta",
+    "raft_state",
+    "raft_snapshot",
+    "raft_log",
+    "raft_segments",
+    "raft_history",
+    "raft_erasures",
+    "erasures",
+    "node_boot",
+)
+"""The tables that a replay of the log cannot recreate."""
 _COLUMNS: Final = (
     "idx, term, type, timestamp, payload, head, hash FROM raft_log",
     "number, term, timestamp, checkpoints, hash FROM raft_segments",
@@ -95,6 +107,12 @@ _COLUMNS: Final = (
     "boot FROM node_boot",
     "program FROM written_by",
 )
+
+
+class LostTransactionsError(sqlite3.DatabaseError):
+    """The write-ahead log lost durable transactions. What remains of the database may look intact."""
+
+    sqlite_errorcode = sqlite3.SQLITE_CORRUPT
 
 
 def connect(path: Path) -> sqlite3.Connection:
@@ -115,7 +133,9 @@ def connect(path: Path) -> sqlite3.Connection:
         db.execute("PRAGMA journal_mode=WAL")
         _, recovered, _ = db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
         if durable > max(recovered, 0):
-            raise corruption_error(f"transactions after frame {recovered} of the write-ahead log are lost")
+            raise LostTransactionsError(
+                f"transactions after frame {recovered} of the write-ahead log are lost"
+            )
         truncate_wal(db)
         prepare_connection(path, db)
     except BaseException:
@@ -235,8 +255,7 @@ def _check_integrity(db: sqlite3.Connection) -> None:
 
     A full check of a year's data takes many seconds, so background maintenance completes it.
     """
-    for table in ("raft_meta", "raft_state", "raft_log", "raft_segments", "raft_history", "raft_erasures"):
-        _quick_check(db, f"'{table}'")
+    check_log_tables(db)
     deadline = time.monotonic() + STARTUP_CHECK_TIMEOUT_S
     db.set_progress_handler(lambda: time.monotonic() > deadline, 10_000)
     try:
@@ -246,6 +265,12 @@ def _check_integrity(db: sqlite3.Connection) -> None:
             raise
     finally:
         db.set_progress_handler(None, 0)
+
+
+def check_log_tables(db: sqlite3.Connection) -> None:
+    """Raise `sqlite3.DatabaseError` if the structure of one of the `LOG_TABLES` is damaged."""
+    for table in LOG_TABLES:
+        _quick_check(db, f"'{table}'")
 
 
 def _quick_check(db: sqlite3.Connection, argument: str) -> None:
@@ -308,6 +333,16 @@ def is_corruption(error: sqlite3.DatabaseError) -> bool:
 def mark_corrupt(path: Path) -> None:
     """Leave a marker file, so that the database at `path` is quarantined on the next boot."""
     filesystem.write_atomically(path.with_name(path.name + _CORRUPT_MARKER_SUFFIX), b"", 0o600)
+
+
+def list_quarantined(path: Path) -> list[Path]:
+    """Return the damaged databases that were once at `path`, newest first by the machine's clock."""
+    return sorted(path.parent.glob(f"{path.name}.damaged-*[0-9]"), reverse=True)
+
+
+def lost_transactions_marker(quarantined: Path) -> Path:
+    """Return the file that exists if a database was quarantined because of a `LostTransactionsError`."""
+    return quarantined.with_name(f"incomplete-{quarantined.name}")
 
 
 def consume_corrupt_marker(path: Path) -> bool:

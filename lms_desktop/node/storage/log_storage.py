@@ -116,7 +116,9 @@ class LogStorage:
         except sqlite3.DatabaseError as error:
             if not database.is_corruption(error):
                 raise
-        quarantined_path = quarantine_file(path)
+            quarantined_path = quarantine_file(path)
+            if isinstance(error, database.LostTransactionsError):
+                database.lost_transactions_marker(quarantined_path).touch()
         return cls(path, database.connect(path), files, size, quarantined_path)
 
     def _reload_bounds(self) -> None:
@@ -206,6 +208,15 @@ class LogStorage:
                 self.db.execute(f"PRAGMA {pragma}").fetchall()
         finally:
             self.db.execute("BEGIN IMMEDIATE")
+
+    def copy_from(self, source: sqlite3.Connection) -> None:
+        """Replace the log, hard state and incarnation with another database's, in the open transaction."""
+        for table in database.LOG_TABLES:
+            self.db.execute(f"DELETE FROM {table}")
+            cursor = source.execute(f"SELECT * FROM {table}")
+            while rows := cursor.fetchmany(database.MAX_ROWS_PER_INSERT):
+                database.insert_all(self.db, table, rows)
+        self._reload_bounds()
 
     def start_from_snapshot(
         self, position: Position, configuration_index: int, configuration: Configuration

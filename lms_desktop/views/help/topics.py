@@ -147,6 +147,7 @@ DIALOG_TOPICS = {
     "year_archive": "guides/administrator.md#archive-a-years-files",
     "year_attach": "guides/administrator.md#attach-a-year-archive",
     "repair": "guides/repair.md",
+    "backup_trial": "guides/administrator.md#test-a-backup",
     "stick_backup": "guides/administrator.md#back-up-to-a-usb-stick",
     "models": "guides/administrator.md#set-up-the-tutor",
     "doctor": "guides/administrator.md#diagnose-a-problem",

@@ -12,6 +12,7 @@ from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.machines import backup as api
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
+from lms_desktop.views.machines.backup_trial import BackupTrialDialog
 from lms_desktop.views.machines.recovery_kit import open_kit_dialog
 from lms_desktop.views.machines.stick_backup import StickBackupDialog
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -103,6 +104,7 @@ class BackupPage(Page):
         self._verify_button = button(
             _("&Verify backup"), "backup.check", icon_name="check-circle", on_click=self._on_verify
         )
+        self._test_button = button(_("T&est this backup ..."), "backup.test", on_click=self._on_test)
         self._verify_result = label("", "muted", wrap=True)
         self._unreachable = Banner("", "danger")
         zone = context.zone
@@ -210,7 +212,7 @@ class BackupPage(Page):
                 hbox(None, self._start_button, self._save),
                 gap=12,
             ),
-            hbox(label(_("Available backups"), "section"), None, self._verify_button),
+            hbox(label(_("Available backups"), "section"), None, self._verify_button, self._test_button),
             self._empty_label,
             self.table,
             None,
@@ -332,6 +334,7 @@ class BackupPage(Page):
         self.table.fit_to_rows(10)
         self.table.setVisible(bool(backups))
         self._verify_button.setVisible(bool(backups))
+        self._test_button.setVisible(bool(backups))
         self._empty_label.setVisible(not backups and self._unreachable.isHidden())
         self._on_selected(self.table.selected_row())
 
@@ -351,6 +354,12 @@ class BackupPage(Page):
     def _on_selected(self, backup: BackupInfo | None) -> None:
         idle = self._state is not None and self._state.running is None
         self._verify_button.setEnabled(backup is not None and idle)
+        self._test_button.setEnabled(backup is not None and idle)
+
+    def _on_test(self) -> None:
+        backup = self.table.selected_row()
+        if backup is not None and self._state is not None:
+            BackupTrialDialog(self, self.context, Path(self._state.folder), backup.name).open()
 
     def _on_save(self) -> None:
         folder = self.folder.text().strip()

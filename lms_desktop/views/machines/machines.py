@@ -13,6 +13,7 @@ from lms_desktop.client.machines.updates import UpdateProgress, format_names, up
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pgettext
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
@@ -172,7 +173,14 @@ class MachinesPage(Page):
 
     def _build_notices(self) -> tuple[LayoutItem, ...]:
         """Create the banners and the buttons that appear only when something needs attention."""
-        self._alarm = Banner("", "danger")
+        self._dismiss_button = button(
+            _("&Dismiss missing files"),
+            "machines.dismiss_missing",
+            on_click=lambda: self.tasks.start(
+                api.dismiss_missing_files(self.session), busy=self._dismiss_button
+            ),
+        )
+        self._alarm = Banner("", "danger", self._dismiss_button)
         self._storage_warning = Banner("", "warning")
         self._divergence = Banner("", "danger")
         self._clock = Banner("", "warning")
@@ -240,7 +248,7 @@ class MachinesPage(Page):
                     _("Records"),
                     self._format_replication,
                     100,
-                    tone=lambda item: "danger" if item.diverged_at else None,
+                    tone=lambda item: "danger" if item.diverged_at or item.is_damaged else None,
                     tip=lambda item: (
                         _("Differs from the other computers at log entry {index}.").format(
                             index=item.diverged_at
@@ -368,6 +376,8 @@ class MachinesPage(Page):
     def _show_warnings(self, overview: api.MachinesOverview) -> None:
         others = [machine for machine in overview.machines if not machine.is_local]
         self._alarm.set_message(overview.status.alarm_text, "danger")
+        lacks_files = any(active.alarm is Alarm.BLOBS_MISSING for active in overview.status.alarms)
+        set_visible(self._dismiss_button, lacks_files and self._is_administrator)
         self._storage_warning.set_message(api.format_storage_warning(others), "warning")
         self._clock.set_message(overview.clock_warning, "warning")
         self._guest_expiry.set_message(overview.guest_warning, "warning")
@@ -406,6 +416,8 @@ class MachinesPage(Page):
     def _format_replication(self, machine: MachineInfo) -> str:
         if machine.diverged_at:
             return _("Mismatch")
+        if machine.is_damaged:
+            return _("Damaged")
         if self._overview is None or not machine.applied:  # it has not reported its applied index
             return ""
         if self._overview.status.majority_rollback is not None:  # indexes are not comparable after a rollback

@@ -12,9 +12,10 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.backup import format_missing_files
 from lms_desktop.client.machines.stick_backup import back_up_to_stick
 from lms_desktop.i18n import _
+from lms_desktop.views.machines.backup_trial import BackupTrialDialog
 from lms_desktop.views.machines.drive_picker import DrivePicker
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, label, named, relabel
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, was_suspended
 
 PROGRESS_STEPS = 1000
@@ -38,11 +39,12 @@ class StickBackupDialog(Dialog):
             "The backup is encrypted, and only the school's recovery kit opens it. Keep the stick outside "
             "this room, and apart from the kit. Other files on the stick are not changed."
         )
-        self.add(label(text, wrap=True), self._choice)
+        self._test_button = button(_("&Test this backup ..."), "stick_backup.test", on_click=self._on_test)
+        self.add(label(text, wrap=True), self._choice, hbox(self._test_button, None))
         self.add_status(self._bar, self._status)
         self.finished.connect(self._on_finished)
 
-    def submit(self) -> None:
+    def _require_folder(self) -> Path | None:
         folder = self._choice.folder
         if folder is None:
             self.error_banner.set_message(
@@ -51,7 +53,16 @@ class StickBackupDialog(Dialog):
                     "“Other drive”."
                 )
             )
-        elif self._backup is None:
+        return folder
+
+    def _on_test(self) -> None:
+        folder = self._require_folder()
+        if folder is not None:
+            BackupTrialDialog(self, self._context, folder).open()
+
+    def submit(self) -> None:
+        folder = self._require_folder()
+        if folder is not None and self._backup is None:
             self.error_banner.set_message("")
             self._set_running(True)
             self._backup = self._context.run_in_background(self._back_up(folder))
@@ -89,6 +100,7 @@ class StickBackupDialog(Dialog):
 
     def _set_running(self, is_running: bool) -> None:
         self._choice.setEnabled(not is_running)
+        self._test_button.setEnabled(not is_running)
         self.submit_button.setEnabled(not is_running)
         self._bar.setValue(0)
         self._bar.setVisible(is_running)

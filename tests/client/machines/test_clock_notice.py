@@ -52,4 +52,4 @@ def test_notice_reports_clock_ahead_and_its_correction(tmp_path: Path) -> None:
 
 def test_computer_that_starts_in_2009_is_told_that_its_date_is_wrong(tmp_path: Path) -> None:
     with process_cluster(tmp_path, "A") as cluster, patch("time.time", lambda: 1_240_000_000):
-        assert "This computer's date is wrong" in clock_notice(cluster.machines[0]).text
+        assert "This computer's date is wrong" in clock_notice(cluster.machines[0]).message

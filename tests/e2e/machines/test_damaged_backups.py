@@ -157,7 +157,7 @@ def test_only_computer_with_a_damaged_log_advises_a_restore(classroom: Classroom
     status = asyncio.run(only.status())
     assert status.may_need_repair
     assert "rebuild" not in status.alarm_text
-    assert "restore" in status.alarm_text
+    assert "Repair the school" in status.alarm_text
     assert "stopped syncing" in status.offline_message
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.cli import admin
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import machines
@@ -180,3 +181,14 @@ def test_cache_gives_way_and_work_continues_when_the_disk_fills(
             await student.wait_for_outcome(await attempt.submit(), "")
 
     asyncio.run(scenario())
+
+
+def test_stopped_computer_with_a_full_disk_is_backed_up(
+    classroom: Classroom, small_disk: Path, tmp_path: Path
+) -> None:
+    asyncio.run(submit_file(classroom.students[0], classroom.assignment, pdfs.sample(tmp_path)))
+    (only,) = classroom.school.nodes
+    only.stop()
+    assert _mount(small_disk, shutil.disk_usage(small_disk).used, remount=True)
+    assert shutil.disk_usage(small_disk).free == 0
+    assert admin.main(["backup", str(tmp_path), "--data", str(only.data)]) == 0

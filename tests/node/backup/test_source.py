@@ -175,3 +175,21 @@ def test_backup_never_has_an_erased_entry_without_its_purge(tmp_path: Path, scho
         store(tmp_path, school)
         with pytest.raises(BackupError, match="being erased"):
             list(source.entries())
+
+
+@pytest.mark.parametrize("is_only_voter", [True, False])
+def test_backup_after_a_crash_has_the_committed_entries_that_the_tables_lack(
+    tmp_path: Path, school: LogBuilder, is_only_voter: bool
+) -> None:
+    applied = len(school.entries)
+    school.create_course(school.admin, [])
+    school.create_course(school.admin, [])
+    with closing(LogStorage.open(tmp_path, 8)) as log:
+        log.write(HardState(term=1, commit=applied + 1), None, school.entries[applied:])
+        if not is_only_voter:
+            log.db.execute("UPDATE ledger_voters SET voters = ?", (encode((2, 4, 6)),))
+    with closing(LedgerSource(tmp_path, 0, is_stopped=True, segment_size=8)) as source:
+        saved = sum(len(decode_entries(content).entries) for content in source.entries())
+        assert saved == (len(school.entries) if is_only_voter else applied + 1)
+        assert not source.header.is_damaged
+        assert source.header.digest is None

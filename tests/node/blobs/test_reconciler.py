@@ -164,9 +164,9 @@ def test_undeliverable_blobs_are_counted_and_do_not_starve_a_submission(tmp_path
                 lambda: [1],
             )
             reconciler.start()
-            await eventually(lambda: essay in reconciler._complete and reconciler.overdue_count == 10)
+            await eventually(lambda: essay in reconciler._complete and len(reconciler.overdue) == 10)
             store_blob(source.store, bytes(range(10)), 1)
-            await eventually(lambda: reconciler.overdue_count == 0)
+            await eventually(lambda: len(reconciler.overdue) == 0)
             await reconciler.close()
 
     run(scenario())
@@ -197,7 +197,7 @@ def test_blobs_beyond_their_declared_size_are_not_downloaded(tmp_path: Path) -> 
                 lambda: [1],
             )
             reconciler.start()
-            await eventually(lambda: honest in reconciler._complete and reconciler.overdue_count == 2)
+            await eventually(lambda: honest in reconciler._complete and len(reconciler.overdue) == 2)
             assert machine.store.complete_blobs(blobs) == {honest, stored}
             assert reconciler.complete_index(4) == 4
             await reconciler.close()
@@ -221,7 +221,7 @@ def test_node_is_incomplete_until_a_checkpoints_files_are_copied_or_reported(tmp
             reconciler.start()
             await eventually(lambda: reconciler.complete_index(40) == 40)
             assert peers[1].store.complete_blobs(blobs) == {blobs[0]}
-            assert reconciler.overdue_count == 1
+            assert len(reconciler.overdue) == 1
             await reconciler.close()
 
     run(scenario())

@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.node.consensus.validation import MAX_TERMS_PER_MS, is_term_plausible
-from lms_desktop.node.ledger.clock_correction import EARLIEST_PLAUSIBLE_MS
 from lms_desktop.protocol.consensus import (
+    EARLIEST_PLAUSIBLE_MS,
     LOG_START,
     NO_MATCH,
     AppendEntries,

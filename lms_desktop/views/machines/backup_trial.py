@@ -1,0 +1,94 @@
+"""The dialog that tests a backup by restoring it into a temporary folder."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+from PySide6.QtWidgets import QPlainTextEdit, QWidget
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.machines.backup_trial import TrialReport, try_backup
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, label, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
+from lms_desktop.views.widgets.fields import RecoveryKeyEdit
+
+
+class BackupTrialDialog(Dialog):
+    """Asks for the recovery key, and tests the backup `name` in `folder`, or else the latest one there."""
+
+    def __init__(self, parent: QWidget, context: PageContext, folder: Path, name: str | None = None) -> None:
+        super().__init__(parent, "backup_trial", _("Test this backup"), _("&Test"), context.messages)
+        self._context = context
+        self._folder = folder
+        self._backup_name = name
+        self._trial: asyncio.Task[None] | None = None
+        self._is_open = True
+        self._key = RecoveryKeyEdit("backup_trial.key")
+        self._result = Banner()
+        self._problems = named(QPlainTextEdit(), "backup_trial.problems", _("Problems"))
+        self._problems.setReadOnly(True)
+        self._problems.setTabChangesFocus(True)
+        self._problems.hide()
+        text = _(
+            "The backup is restored into a temporary folder, which is then deleted. The school and the "
+            "backup are not changed."
+        )
+        self.add(label(text, wrap=True), form_field(_("&Recovery key"), self._key))
+        self.add_status(self._result, self._problems)
+        self.finished.connect(self._on_finished)
+
+    def submit(self) -> None:
+        if self._trial is None:
+            self.submit_button.setEnabled(False)
+            self._problems.hide()
+            self._show_step(_("Reading the backups ..."))
+            self._trial = self._context.run_in_background(self._run_trial(self._key.text()))
+
+    def show_outcome(self, outcome: TrialReport | ClientError) -> None:
+        """Say how a test ended."""
+        self.submit_button.setEnabled(True)
+        relabel(self.cancel_button, _("Close"), _("Close"))
+        if isinstance(outcome, ClientError):
+            self._result.set_message(f"{outcome.message} {outcome.hint}".strip(), "danger")
+            return
+        self._key.clear()
+        if outcome.problems:
+            advice = _("The test found problems. Make a new backup on a storage computer, and test it.")
+            self._result.set_message(f"{outcome.summary} {advice}", "warning")
+            self._problems.setPlainText("\n".join(outcome.problems))
+            self._problems.show()
+        else:
+            self._result.set_message(outcome.summary + " " + _("All files were found."), "success")
+
+    def _on_finished(self) -> None:
+        """Stop the test, unless the lock screen closed the dialog: a test can outlast the idle limit."""
+        self._is_open = False
+        if self._trial is not None and not was_suspended(self):
+            self._trial.cancel()
+
+    def _show_step(self, text: str) -> None:
+        if self._is_open:
+            self._result.set_message(text, "accent")
+
+    async def _run_trial(self, key: str) -> None:
+        user_data = self._context.session.user_data
+        outcome: TrialReport | ClientError
+        try:
+            outcome = await try_backup(self._folder, self._backup_name, key, user_data, self._show_step)
+        except ClientError as error:
+            outcome = error
+        finally:
+            self._trial = None
+
+        def reopen(parent: QWidget) -> None:
+            dialog = BackupTrialDialog(parent, self._context, self._folder, self._backup_name)
+            dialog.open()
+            dialog.show_outcome(outcome)
+
+        if self._is_open:
+            self.show_outcome(outcome)
+        else:
+            self._context.deferred_dialogs.run_when_present(reopen)
