@@ -6,7 +6,7 @@
       hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
       name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content hash), keyed with
                    BLAKE2b("LMS/v1/backup-names\\0" + genesis)
-    content      `BackedUpEntries`, `WaitingChanges`, [manifest, ...], a chunk, or [[autosave, times], ...]
+    content      `BackedUpEntries`, `BackedUpChanges`, [manifest, ...], a chunk, or [[autosave, times], ...]
 
 Each part key is wrapped for the header's `kits` in a libsodium sealed box. A machine therefore cannot
 decrypt its own backups, and needs no secret to extend another machine's: it skips parts whose names are in an
@@ -164,19 +164,19 @@ class BackedUpEntries(Record):
     entries: Annotated[tuple[BackedUpEntry, ...], Meta(max_length=MAX_CONTENT_BYTES // 4)]
 
 
-class WaitingChange(Record):
+class BackedUpChange(Record):
     """A signed command that had not reached the log. `queued_ms` is the machine's UTC time of saving."""
 
     envelope: bytes
     queued_ms: int
 
 
-class WaitingChanges(Record):
+class BackedUpChanges(Record):
     """Changes that were waiting on a machine whose log ended at `index`, with the hash `head`."""
 
     index: Count
     head: Hash
-    changes: Annotated[tuple[WaitingChange, ...], Meta(max_length=MAX_CONTENT_BYTES // 64)]
+    changes: Annotated[tuple[BackedUpChange, ...], Meta(max_length=MAX_CONTENT_BYTES // 64)]
 
 
 # --- Indexes ---

@@ -77,7 +77,7 @@ class BackupReader:
         return self._decode_all(PartKind.VALUES, bytes)
 
     def waiting(self) -> Iterator[bytes]:
-        """Yield batches of changes that were waiting to sync, each an encoded `WaitingChanges`."""
+        """Yield batches of changes that were waiting to sync, each an encoded `BackedUpChanges`."""
         return self._decode_all(PartKind.WAITING, bytes)
 
     def chunk(self, digest: bytes) -> bytes | None:

@@ -32,7 +32,7 @@ class TrialReport(msgspec.Struct, frozen=True):
     problems: tuple[str, ...]
 
 
-class _Line(msgspec.Struct):
+class _TrialOutput(msgspec.Struct):
     step: str = ""
     result: TrialReport | None = None
     error: tuple[str, Text] | None = None
@@ -75,11 +75,11 @@ async def try_backup(
 
 def _run(
     process: subprocess.Popen[bytes], key: str, scratch: Path, on_step: Callable[[str], object]
-) -> _Line:
+) -> _TrialOutput:
     """Send the key, return the last line of output, and delete the copy even if the process was killed."""
     assert process.stdin is not None
     assert process.stdout is not None
-    last = _Line()
+    last = _TrialOutput()
     with _folder_lock:
         filesystem.remove_folder(scratch, ignore_errors=True)  # A power cut may have left a copy.
         with suppress(OSError, msgspec.DecodeError), process:
@@ -87,7 +87,7 @@ def _run(
             process.stdin.write(f"{key}\n".encode())
             process.stdin.flush()
             for line in process.stdout:
-                last = msgspec.json.decode(line, type=_Line)
+                last = msgspec.json.decode(line, type=_TrialOutput)
                 if last.step:
                     on_step(last.step)
         filesystem.remove_folder(scratch, ignore_errors=True)

@@ -11,7 +11,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from lms_desktop.backup.format import MAX_CONTENT_BYTES, WaitingChange, WaitingChanges
+from lms_desktop.backup.format import MAX_CONTENT_BYTES, BackedUpChange, BackedUpChanges
 from lms_desktop.backup.writer import split_into_batches
 from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.ledger.view import LedgerView
@@ -74,10 +74,10 @@ class WaitingSnapshot:
         return len(self._queued_ms)
 
     def parts(self) -> Iterator[bytes]:
-        """Yield the changes in batches, each an encoded `WaitingChanges`."""
+        """Yield the changes in batches, each an encoded `BackedUpChanges`."""
         for batch in split_into_batches(self._queued_ms):
-            changes = tuple(WaitingChange(raw, self._queued_ms[raw]) for raw in batch)
-            yield encode(WaitingChanges(self._index, self._head, changes))
+            changes = tuple(BackedUpChange(raw, self._queued_ms[raw]) for raw in batch)
+            yield encode(BackedUpChanges(self._index, self._head, changes))
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +106,7 @@ def offer_waiting_changes(data: Path, ledger: LedgerView, content: bytes) -> Off
         InvalidDataError: The content is malformed.
         OSError, sqlite3.Error: The disk cannot be written.
     """
-    batch = decode(WaitingChanges, content, limit=MAX_CONTENT_BYTES)
+    batch = decode(BackedUpChanges, content, limit=MAX_CONTENT_BYTES)
     unsent = [item for item in map(_to_item, batch.changes) if ledger.outcome(*item.key) is None]
     offered = [item for item in unsent if _may_offer(ledger, batch, item)]
     if offered:
@@ -120,13 +120,13 @@ def offer_waiting_changes(data: Path, ledger: LedgerView, content: bytes) -> Off
     return OfferedChanges(len(offered), len(unsent) - len(offered), blobs)
 
 
-def _to_item(change: WaitingChange) -> outbox_db.Item:
+def _to_item(change: BackedUpChange) -> outbox_db.Item:
     envelope = Envelope.parse(change.envelope)
     blob = attached_blob(envelope)
     return outbox_db.Item(envelope, None if blob is None else blob[0], "", change.queued_ms)
 
 
-def _may_offer(ledger: LedgerView, batch: WaitingChanges, item: outbox_db.Item) -> bool:
+def _may_offer(ledger: LedgerView, batch: BackedUpChanges, item: outbox_db.Item) -> bool:
     envelope = item.envelope
     if not _is_authorised(ledger, envelope):
         return False
