@@ -6,7 +6,6 @@ import sys
 from collections.abc import Callable, Sequence
 from datetime import datetime
 from pathlib import Path
-from zoneinfo import ZoneInfo
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import repair_summary as texts
@@ -17,6 +16,7 @@ from lms_desktop.i18n import _
 from lms_desktop.node.machine.identity import start_boot
 from lms_desktop.node.recovery.repair import RepairService, RepairSite
 from lms_desktop.protocol.repair import History
+from lms_desktop.school.deadlines import load_zone
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -66,7 +66,7 @@ async def repair_school(link: NodeClient, keys: RepairKeys, options: argparse.Na
         until_ms = None
         if when := options.back_to:
             until_ms = max(
-                0, int(when.replace(tzinfo=when.tzinfo or ZoneInfo(history.zone)).timestamp() * 1000)
+                0, int(when.replace(tzinfo=when.tzinfo or load_zone(history.zone)).timestamp() * 1000)
             )
         summary = await repair.prepare(history, until_ms)
         names = {*options.lost, *options.distrust}

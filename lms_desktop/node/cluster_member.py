@@ -35,7 +35,7 @@ from lms_desktop.node.recovery.notices import EpochNotifier, NoticeSender
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.node.recovery.repair import RunningMember
 from lms_desktop.node.recovery.rollback_check import RollbackCheck, load_announcement
-from lms_desktop.node.recovery.sources import FolderSource
+from lms_desktop.node.recovery.sources import DataFolderSource
 from lms_desktop.node.replication.catch_up import CatchUpTracker, cluster_index
 from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, LocalStatus, PeerObserver
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
@@ -127,7 +127,7 @@ class ClusterMember:
         rollback_check = RollbackCheck(local_machine, host, replication_server, restart)
         epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle, majority_rollback)
         rebuilder = RebuildCoordinator(local_machine, host, gossip)
-        source = FolderSource(local_machine, host, replication_server)
+        source = DataFolderSource(local_machine, host, replication_server)
         self.for_repair = RunningMember(
             local_machine.cluster, host, gossip, store, source, epoch_notifier, rebuilder
         )

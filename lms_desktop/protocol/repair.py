@@ -112,7 +112,7 @@ class StartRepair(RepairRequest[FirstMachine]):
     cluster_id: Hash
 
 
-class Seal(Record):
+class LogSeal(Record):
     """A machine's statement that the log had `head` at `index`.
 
     Attributes:
@@ -126,10 +126,10 @@ class Seal(Record):
     announcement: bytes | None = None
 
 
-class AddBackupSeal(RepairRequest[Seal | None]):
+class AddBackupSeal(RepairRequest[LogSeal | None]):
     """Add a backup's verified header. Responds with the latest seal up to it whose log is complete."""
 
-    seal: Seal
+    seal: LogSeal
 
 
 class AddEntries(RepairRequest[None]):

@@ -273,12 +273,11 @@ class ProcessCluster:
 
     def repair(self, machine: NodeProcess, retained: Sequence[int] = ()) -> None:
         """Repair as the administrator. If histories conflict, continue the machine's own."""
-        assert self.genesis is not None
         token = bytes(32)
         machine.call(repair.StartRepair(token, self.cluster_id))
         machine.call(repair.SearchMachines(token, machine.status.majority_rollback is None, None))
         (history,) = machine.call(repair.ListHistories(token, ()))
-        plan = machine.call(repair.PlanRepair(token, history.head, None, self.genesis.administrator.username))
+        plan = machine.call(repair.PlanRepair(token, history.head, None, "ada"))
         info = MachineRegistration.from_machine(plan.info)
         command = SchoolRecovery(plan.epoch, plan.machine, info, dict(plan.proofs)[1], tuple(retained))
         key = self.keys.signing

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup.format import PartKind
+from lms_desktop.client.link import Link
 from lms_desktop.client.machines import backup
 from lms_desktop.client.machines.repair import Repair, RepairKeys
 from lms_desktop.client.machines.repair_summary import RepairSummary
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.bootstrap import open_node_state
@@ -45,7 +45,7 @@ async def back_up(session: Session, folder: Path) -> CompletedBackup:
 
 
 async def repair_school(
-    link: NodeClient,
+    link: Link,
     keys: RepairKeys,
     *sources: Path,
     lost: Collection[str] = (),
@@ -64,7 +64,7 @@ async def repair_school(
 
 
 async def restore_school(
-    link: NodeClient, *, backup: Path, recovery_key: str, username: str, passphrase: str
+    link: Link, *, backup: Path, recovery_key: str, username: str, passphrase: str
 ) -> RepairSummary:
     """Repair from a backup or a folder alone, as if every other computer were lost."""
     repair = Repair.on_node(link, RepairKeys(recovery_key, username, passphrase), [backup])

@@ -112,7 +112,7 @@ async def _build(school: DemoSchool, *, is_compacted: bool = False) -> list[Week
             first.stop()
             pad_log(first.data, 2 * SEGMENT_SIZE)
             await first.restart()
-            await eventually(lambda: _select(first, "SELECT min(idx) FROM raft_log") > SEGMENT_SIZE)
+            await eventually(lambda: _select(first, "SELECT count(*) FROM raft_segments"))
     return weeks
 
 

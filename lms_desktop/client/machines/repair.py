@@ -21,14 +21,14 @@ from lms_desktop.backup.year_archive import find_archive_copies
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, SignInError
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.key_unlock import select_account, unwrap_keys
+from lms_desktop.client.link import Link
 from lms_desktop.client.machines.repair_summary import DAMAGED_STATE_WARNING, RepairSummary
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people.recovery_kit import parse_recovery_key, use_kit_hint
 from lms_desktop.client.session import encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol import repair as steps
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry
-from lms_desktop.protocol.repair import History, KeySignature, RepairAction, RepairPlan, Seal, batches
+from lms_desktop.protocol.repair import History, KeySignature, LogSeal, RepairAction, RepairPlan, batches
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.machines.lifecycle import KitRecovery, SchoolRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
@@ -101,7 +101,7 @@ class Repair:
     @classmethod
     def on_node(
         cls,
-        link: NodeClient,
+        link: Link,
         keys: RepairKeys,
         sources: Sequence[Path],
         on_progress: Callable[[str], None] = lambda text: None,
@@ -172,9 +172,9 @@ class Repair:
     async def _add_log(self, path: Path) -> bool:
         """Send the entries of a backup that the pool lacks. Return whether its log is now complete."""
         header = self._backups[path]
-        request = steps.AddBackupSeal(self._token, Seal(header.index, header.head, header.machine_public))
+        request = steps.AddBackupSeal(self._token, LogSeal(header.index, header.head, header.machine_public))
         known = await self._send(request)
-        start = Seal(0, ZERO_HEAD)
+        start = LogSeal(0, ZERO_HEAD)
         for after in dict.fromkeys([known or start, start]):  # `known` may be in another history.
             if known != request.seal:
                 entries = _chain(await self._open(path), after)
@@ -300,7 +300,7 @@ class Repair:
         async for batch in _iterate(batches(objects, len)):
             await self._send(steps.AddObjects(self._token, batch))
 
-    async def finish(self, link: NodeClient, plan: RepairPlan, lost: Collection[int] = ()) -> None:
+    async def finish(self, link: Link, plan: RepairPlan, lost: Collection[int] = ()) -> None:
         """Carry out the latest plan, and wait for the node. A new epoch removes `lost` machines."""
         if self._signer is None:
             raise SignInError(
@@ -342,9 +342,9 @@ class Repair:
             await asyncio.wait_for(self._send(steps.CancelRepair(self._token)), CANCEL_TIMEOUT_S)
 
 
-def _chain(reader: BackupReader, after: Seal) -> Iterator[Entry]:
+def _chain(reader: BackupReader, after: LogSeal) -> Iterator[Entry]:
     """Yield a backup's entries as if they continued from `after`, up to the first gap."""
-    last: Seal | Entry = after
+    last: LogSeal | Entry = after
     with contextlib.suppress(WireError):
         for batch in reader.entries():
             for index, row in enumerate(batch.entries, batch.first):

@@ -25,7 +25,7 @@ from lms_desktop.node.recovery.sources import read_object
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, is_timestamp_in_order
-from lms_desktop.protocol.repair import BATCH_BYTES, BATCH_ITEMS, History, Seal, batches
+from lms_desktop.protocol.repair import BATCH_BYTES, BATCH_ITEMS, History, LogSeal, batches
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.machines.lifecycle import get_school, list_epochs
 from lms_desktop.school.records import linked_blob_manifests
@@ -75,7 +75,7 @@ class Pool:
     def __init__(self, folder: Path, cluster_id: bytes, cancelled: threading.Event) -> None:
         self.folder = folder
         self._cancelled = cancelled
-        self._verdicts: dict[Seal, History | None] = {}
+        self._verdicts: dict[LogSeal, History | None] = {}
         with ExitStack() as stack:
             self._db = stack.enter_context(closing(sqlite3.connect(folder / "pool.db")))
             self._db.executescript(_SCHEMA)
@@ -107,12 +107,12 @@ class Pool:
         """Return the number of entries."""
         return select_int(self._db, "SELECT coalesce(max(rowid), 0) FROM entries")
 
-    def contains(self, head: bytes, position: Seal | History | Entry) -> bool:
+    def contains(self, head: bytes, position: LogSeal | History | Entry) -> bool:
         """Return whether the branch that ends at `head` passes through `position`."""
         sql = f"{_ANCESTORS} SELECT head FROM ancestors WHERE idx = :index"
         return (position.head,) in self._db.execute(sql, {"head": head, "index": position.index}).fetchall()
 
-    def complete(self, seals: Iterable[Seal]) -> list[Seal]:
+    def complete(self, seals: Iterable[LogSeal]) -> list[LogSeal]:
         """Return the seals whose whole log is in the pool, highest index first."""
         return sorted(
             (seal for seal in seals if self.contains(seal.head, seal)), key=lambda seal: -seal.index
@@ -146,7 +146,7 @@ class Pool:
         storage = self.storage
         ledger = self.ledger
         is_sound = ledger.applied == storage.last_index and ledger.first_unverified_erasure() is None
-        if not (is_sound and self.contains(head, Seal(ledger.applied, ledger.head))):
+        if not (is_sound and self.contains(head, LogSeal(ledger.applied, ledger.head))):
             storage.clear()
             ledger.rebuild()
             self._db.execute("DELETE FROM branch")
@@ -181,7 +181,7 @@ class Pool:
 
     # --- Histories ---
 
-    def list_histories(self, seals: Iterable[Seal], excluded: Collection[int]) -> list[History]:
+    def list_histories(self, seals: Iterable[LogSeal], excluded: Collection[int]) -> list[History]:
         """Return the sealed histories that no other one continues.
 
         A workstation's backup is listed too, but it never hides a history that a storage node sealed.
@@ -199,14 +199,14 @@ class Pool:
                 histories = [*(other for other in histories if other.head != history.head), history]
         return histories
 
-    def _without_no_ops(self, seal: Seal) -> Seal:
+    def _without_no_ops(self, seal: LogSeal) -> LogSeal:
         """Leaders that lose their quorum leave different no-ops behind, which are no conflict."""
         sql = "SELECT idx - 1, previous FROM entries WHERE head = ? AND type = ?"
         while row := self._db.execute(sql, (seal.head, int(EntryType.NOOP))).fetchone():
-            seal = Seal(*row)
+            seal = LogSeal(*row)
         return seal
 
-    def _verify(self, seal: Seal) -> History | None:
+    def _verify(self, seal: LogSeal) -> History | None:
         ledger = self.ledger
         if self.replay(seal.head) is not None:
             return None

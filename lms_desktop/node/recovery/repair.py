@@ -33,7 +33,7 @@ from lms_desktop.node.recovery.notices import EpochNotifier
 from lms_desktop.node.recovery.pool import Pool, RepairError
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.node.recovery.search import MAX_ROUNDS, Ask, Search
-from lms_desktop.node.recovery.sources import FolderSource, is_administrator_key, is_kit_key
+from lms_desktop.node.recovery.sources import DataFolderSource, is_administrator_key, is_kit_key
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo
@@ -41,7 +41,7 @@ from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol import repair
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import Header, Peer
-from lms_desktop.protocol.repair import History, KeySignature, OtherMachine, RepairAction, RepairPlan, Seal
+from lms_desktop.protocol.repair import History, KeySignature, LogSeal, OtherMachine, RepairAction, RepairPlan
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.people.recovery_kit import registered_kit
@@ -65,7 +65,7 @@ class RunningMember:
     host: RaftHost
     gossip: Gossip
     store: BlobStore
-    source: FolderSource
+    source: DataFolderSource
     notifier: EpochNotifier
     rebuilder: RebuildCoordinator
 
@@ -191,13 +191,15 @@ class _Repair:
         self._thread.shutdown(wait=False)
         await asyncio.shield(asyncio.wrap_future(closed))
 
-    def _own_position(self) -> Seal | None:
+    def _own_position(self) -> LogSeal | None:
         member = self.site.member
-        return Seal(member.host.applied, member.host.ledger.head) if member and member.host.applied else None
+        return (
+            LogSeal(member.host.applied, member.host.ledger.head) if member and member.host.applied else None
+        )
 
     # --- Searching ---
 
-    async def _add_backup_seal(self, request: repair.AddBackupSeal) -> Seal | None:
+    async def _add_backup_seal(self, request: repair.AddBackupSeal) -> LogSeal | None:
         seal = replace(request.seal, announcement=None)
         self._search.add_seal(seal)
         complete = await self._run(self._pool.complete, [seal, *self._search.seals])
@@ -312,7 +314,7 @@ class _Repair:
             ),
         )
 
-    async def _keeps(self, position: Seal | None) -> bool:
+    async def _keeps(self, position: LogSeal | None) -> bool:
         return position is None or bool(
             await self._run(self._pool.contains, self._pool.ledger.head, position)
         )

@@ -12,7 +12,7 @@ from lms_desktop.node.recovery.pool import Pool
 from lms_desktop.protocol import repair
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import Peer
-from lms_desktop.protocol.repair import Offer, Seal
+from lms_desktop.protocol.repair import LogSeal, Offer
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.wire import InvalidDataError
 
@@ -24,13 +24,13 @@ _log = logging.getLogger(__name__)
 
 
 @dataclass(slots=True)
-class Source:
+class MachineSource:
     """A machine that answered. `last` is the end of its current log, as far as that is in the pool."""
 
     peer: Peer
     ask: Ask
     offer: Offer
-    last: Seal | None = None
+    last: LogSeal | None = None
 
 
 class Search:
@@ -46,12 +46,12 @@ class Search:
         self._pool = pool
         self._run = run
         self._tried: set[Peer] = set()
-        self.sources: dict[bytes, Source] = {}
+        self.sources: dict[bytes, MachineSource] = {}
         self.refused: set[bytes] = set()
-        self.seals: dict[Seal, None] = {}
+        self.seals: dict[LogSeal, None] = {}
         self.highest_index = 0
 
-    def add_seal(self, seal: Seal) -> None:
+    def add_seal(self, seal: LogSeal) -> None:
         """Remember a seal, whose entries may arrive later."""
         self.seals[seal] = None
         self.highest_index = max(self.highest_index, seal.index)
@@ -70,10 +70,10 @@ class Search:
             if error.code not in ("unreachable", "timeout"):
                 self.refused.add(peer.curve_public)
             return
-        self.sources[peer.curve_public] = Source(peer, ask, offer)
+        self.sources[peer.curve_public] = MachineSource(peer, ask, offer)
         with suppress(InvalidDataError):
             announcement = CommitAnnouncement.parse(offer.announcement or b"")
-            self.add_seal(Seal(announcement.index, announcement.head, announcement=announcement.raw))
+            self.add_seal(LogSeal(announcement.index, announcement.head, announcement=announcement.raw))
 
     async def refresh_offers(self) -> None:
         """Ask again, because machines that were just turned on may have elected a leader since."""
@@ -100,16 +100,16 @@ class Search:
             while (invalid := await self._run(self._pool.replay, seal.head)) and untried:
                 await self._copy_logs(untried.pop(), invalid)
 
-    async def _copy_logs(self, source: Source, start: int) -> None:
+    async def _copy_logs(self, source: MachineSource, start: int) -> None:
         try:
             for copy, is_current in enumerate(source.offer.copies):
                 last = await self._copy_log(source, copy, max(1, start))
                 if is_current and last and (source.last is None or last.index > source.last.index):
-                    source.last = Seal(last.index, last.head, source.peer.curve_public)
+                    source.last = LogSeal(last.index, last.head, source.peer.curve_public)
         except PeerError as error:
             self._drop(source, error)
 
-    async def _copy_log(self, source: Source, copy: int, first: int) -> Entry | None:
+    async def _copy_log(self, source: MachineSource, copy: int, first: int) -> Entry | None:
         """Step back from `first` until the copy joins the pool, then read on. Return its last good entry."""
         step = 1
         while True:
@@ -141,6 +141,6 @@ class Search:
             except PeerError as error:
                 self._drop(source, error)
 
-    def _drop(self, source: Source, error: PeerError) -> None:
+    def _drop(self, source: MachineSource, error: PeerError) -> None:
         _log.warning("%s stopped answering the repair: %s", source.peer.host, error)
         self.sources.pop(source.peer.curve_public, None)

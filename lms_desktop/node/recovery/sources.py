@@ -66,7 +66,7 @@ def authorise_reader(db: sqlite3.Connection, me: LocalMachine, request: repair.S
         raise PeerError("not_allowed", "The request is from neither a member nor the recovery kit")
 
 
-class FolderSource:
+class DataFolderSource:
     """Answers each `SourceRequest` from this machine's data folder."""
 
     def __init__(self, me: LocalMachine, host: RaftHost, replication: ReplicationServer) -> None:

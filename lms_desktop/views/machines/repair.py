@@ -6,17 +6,17 @@ from collections.abc import Callable, Coroutine
 from datetime import datetime
 from pathlib import Path
 from typing import Any
-from zoneinfo import ZoneInfo
 
 from PySide6.QtCore import QDateTime
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
 
+from lms_desktop.client.link import Link
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
 from lms_desktop.client.machines.repair_summary import RepairSummary
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.protocol.repair import History, RepairAction
+from lms_desktop.school.deadlines import load_zone
 from lms_desktop.views.widgets import dialogs
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -39,7 +39,7 @@ from lms_desktop.views.widgets.tasks import TaskScope
 class RepairDialog(Dialog):
     """Asks for a key, searches, and shows one summary to confirm. It is accepted after the repair."""
 
-    def __init__(self, parent: QWidget, link: NodeClient, messages: Notifier) -> None:
+    def __init__(self, parent: QWidget, link: Link, messages: Notifier) -> None:
         super().__init__(parent, "repair", _("Repair the school"), _("&Search"), messages, width=640)
         self._link = link
         self._folders: list[Path] = []
@@ -190,7 +190,7 @@ class RepairDialog(Dialog):
         until_ms = None
         if self.go_back.isChecked():
             until = datetime.fromisoformat(self.until.dateTime().toString("yyyy-MM-dd HH:mm"))
-            until_ms = int(until.replace(tzinfo=ZoneInfo(history.zone)).timestamp() * 1000)
+            until_ms = int(until.replace(tzinfo=load_zone(history.zone)).timestamp() * 1000)
         self.show_summary(await self._repair.prepare(history, until_ms))
 
     def show_summary(self, summary: RepairSummary) -> None:

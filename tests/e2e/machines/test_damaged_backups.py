@@ -185,7 +185,7 @@ def test_damaged_part_costs_only_one_file_which_is_named(
     part = last_part(stick, kind)
     (part.parents[2] / "copies" / part.name).unlink(missing_ok=True)
     part.write_bytes(flip_bit(part.read_bytes()))
-    assert run_admin(new, "repair", stick, "--offline") == 0
+    assert run_admin(new, "repair", stick, "--offline", "--lost", "A") == 0
     assert re.findall(r"Testing / Work \d+ / (.*)", capsys.readouterr().out) == ["Yusuf Demir"]
     assert has_blob(new, submitted[0])
     for username, statuses in (("mia", []), ("yusuf", ["Files missing"])):

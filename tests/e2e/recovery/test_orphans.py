@@ -241,7 +241,8 @@ def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_i
             await asyncio.gather(*(machine.restart() for machine in school.nodes))
             await wait_for_voters(school.nodes)
             staff = await session_at(school, c)
-            await people.add_person(classroom.admin, person=people.NewPerson("bystander", "Bystander"))
+            admin = await session_at(school, a, "ines")  # Its sequence numbers are rolled back too.
+            await people.add_person(admin, person=people.NewPerson("bystander", "Bystander"))
             (bystander,) = await a.link.query(list_keys_by_username, "bystander")
             await announcements.publish(staff, course=classroom.course, content=Announcement("Only on C", ""))
             await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))

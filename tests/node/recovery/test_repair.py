@@ -54,7 +54,7 @@ async def repair_as(
         await service.handle(repair.StartRepair(TOKEN, school.cluster_id))
         await service.handle(repair.AddEntries(TOKEN, tuple(school.entries)))
         await service.handle(
-            repair.AddBackupSeal(TOKEN, repair.Seal(last.index, last.head, school.machine_keys.public))
+            repair.AddBackupSeal(TOKEN, repair.LogSeal(last.index, last.head, school.machine_keys.public))
         )
         await service.handle(repair.ListHistories(TOKEN, ()))
         plan = await service.handle(repair.PlanRepair(TOKEN, last.head, None, username))

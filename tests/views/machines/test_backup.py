@@ -79,6 +79,7 @@ def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, 
     new.wait_for_text("Incorrect passphrase")
     new.type("repair.passphrase", next(person.passphrase for person in single_node_school.people))
     repair.search(new)
+    new.press("repair.lost.2", settle=False)
     repair.confirm(new)
     new.wait_until(new.window.sign_in_view.isVisible)
     new.sign_in("ines")
