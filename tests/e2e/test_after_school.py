@@ -81,14 +81,20 @@ async def test_a_draft_is_edited_and_published_across_restarts_without_duplicate
     )
 
     teacher = await laptop.restart_offline()
+    # Both publications share a client session, which is older than that of the draft between them.
+    await drafts.publish(teacher, course=course_id, content=Material("Rain", text="It falls."))
+    (draft,) = await drafts.list_drafts(teacher, course=course_id)
+    await drafts.save_draft(
+        teacher, course=course_id, content=replace(draft.content, title="Third"), draft=draft
+    )
     (draft,) = await drafts.list_drafts(teacher, course=course_id)
     await drafts.publish(teacher, course=course_id, content=draft.content, draft=draft)
-    assert await new_items(teacher, classroom) == [("Second", True)]
+    assert await new_items(teacher, classroom) == [("Third", True), ("Rain", True)]
     await laptop.sync()
 
     assert await list_own_rejections(teacher) == []
     for reader in (teacher, classroom.students[0]):
-        assert await new_items(reader, classroom) == [("Second", False)]
+        assert await new_items(reader, classroom) == [("Third", False), ("Rain", False)]
 
 
 @async_test
