@@ -85,7 +85,7 @@ async def _write_lesson(session: Session, course_id: int) -> Scenes:
         ("page", Route("material", page.record_id, "", course_id), ("The water cycle",)),
         ("announcements", Route("course", course_id, item="announcements"), ("Bring a jar", WAITING)),
         ("assignment", Route("coursework", assignment_id), ("Rain diary", WAITING)),
-        ("grading", Route("grading", assignment_id), ("7.25, waiting",)),
+        ("grading", Route("grading", assignment_id), ("7.25, waiting", "Draft saved on this computer")),
         ("gradebook", Route("gradebook", course_id), ("7.25", WAITING)),
         ("attendance", Route("lesson", course_id), ("sync",)),
     ]

@@ -446,9 +446,12 @@ class GradingForm(QWidget):
         self.regrade_button.setVisible(released and (self.is_dirty or self._row.has_unreleased_changes))
         written = self._row.saved_grade if self._row is not None else None
         stored = replace(written, feedback=written.feedback.strip()) if written else GradeContent()
-        if released:
+        is_waiting = self._row is not None and self._row.is_waiting
+        if released and is_waiting:
+            text = _("Not synced yet. The student still sees the earlier grade.")
+        elif released:
             text = _("Released. The student sees changes after you update the grade.")
-        elif self.is_dirty or self.value() != stored:
+        elif is_waiting or self.is_dirty or self.value() != stored:
             text = (
                 _("Draft not synced yet. Hidden from the student until released.")
                 if is_reset_at_boot()
