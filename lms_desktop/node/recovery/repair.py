@@ -122,10 +122,7 @@ class RepairService:
 
     def _require_job(self, request: repair.RepairRequest[Any]) -> "_Repair":
         if self._job is None or self._job.token != request.token:
-            raise RepairError(
-                translatable("The repair was interrupted, or another one was started on this computer"),
-                hint=translatable("Search again."),
-            )
+            raise _interrupted_error()
         return self._job
 
     async def close(self) -> None:
@@ -169,6 +166,8 @@ class _Repair:
         }
 
     async def _run(self, function: Callable[..., Any], *arguments: object) -> Any:
+        if self.cancelled.is_set():  # The thread may have ended.
+            raise _interrupted_error()
         try:
             return await asyncio.get_running_loop().run_in_executor(self._thread, function, *arguments)
         except (OSError, sqlite3.Error) as error:
@@ -475,6 +474,13 @@ class _Repair:
         installation.start_epoch(pool.storage, pool.ledger, self._identity, Envelope.parse(raw), now_ms)
         pool.close()
         installation.commit(self._folder, cluster, pool.ledger, keeps_outbox=keeps_outbox)
+
+
+def _interrupted_error() -> RepairError:
+    return RepairError(
+        translatable("The repair was interrupted, or another one was started on this computer"),
+        hint=translatable("Search again."),
+    )
 
 
 def _changed_error() -> RepairError:

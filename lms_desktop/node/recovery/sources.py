@@ -19,6 +19,7 @@ from lms_desktop.node.recovery.archive import archive_folders
 from lms_desktop.node.recovery.rollback_check import load_announcement
 from lms_desktop.node.replication.learner import ReplicationServer
 from lms_desktop.node.storage import segment_format
+from lms_desktop.node.storage.database import connect_reader
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.salvage import readable_rows
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
@@ -85,8 +86,25 @@ class DataFolderSource:
         return alarms.allows(Capability.REPLICATE) and not is_log_damaged
 
     async def _answer_peer(self, _: Sender, request: repair.SourceRequest[Any]) -> Any:
-        authorise_reader(self._host.ledger.db, self._me, request)
+        if self._host.applied:
+            authorise_reader(self._host.ledger.db, self._me, request)
+        else:
+            await asyncio.to_thread(self._authorise_from_previous_ledger, request)
         return await self.answer(request)
+
+    def _authorise_from_previous_ledger(self, request: repair.SourceRequest[Any]) -> None:
+        """A machine that has set its ledger aside may still have the only copies of entries and files."""
+        live = self._folder / LEDGER_FILE
+        previous = next((path for path in self._list_copies() if path.is_file() and path != live), live)
+        try:
+            with closing(connect_reader(previous)) as db:
+                if db.execute("SELECT cluster_id FROM school_settings").fetchone() == (
+                    self._me.cluster.cluster_id,
+                ):
+                    return authorise_reader(db, self._me, request)
+        except sqlite3.Error as error:
+            raise PeerError("not_allowed", "This computer's list of members is damaged") from error
+        raise PeerError("not_allowed", "This computer does not know the school's members yet")
 
     async def answer(self, request: repair.SourceRequest[Any]) -> Any:
         """Return the response to an authorised request."""

@@ -18,6 +18,7 @@ from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
 from tests.support.backups import flip_bit, flip_log_bit, repair_school
 from tests.support.drills import COMPACTED, FIVE, ONE, TWO, Drill, damage_file, has_chunk, open_drill
+from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 SCHOOLS = (ONE, TWO, FIVE, COMPACTED, FIVE)
@@ -46,7 +47,8 @@ class Oracle:
         }
 
 
-def damage_computer(drill: Drill, node: DemoNode, random: Random, oracle: Oracle) -> None:
+def damage_computer(drill: Drill, node: DemoNode, random: Random, oracle: Oracle) -> bool:
+    """Return whether the log was damaged."""
     with closing(LogStorage.open(node.data)) as log:
         entries = set(range(1, log.last_index + 1))
         victim = log.entry(
@@ -70,6 +72,7 @@ def damage_computer(drill: Drill, node: DemoNode, random: Random, oracle: Oracle
         oracle.seals |= entries | {victim.index}
     if announcement := load_announcement(node.data):
         oracle.seals.add(announcement.index)
+    return victim.index not in entries
 
 
 def damage_stick(drill: Drill, stick: Path, random: Random, oracle: Oracle) -> None:
@@ -84,14 +87,19 @@ def damage_stick(drill: Drill, stick: Path, random: Random, oracle: Oracle) -> N
             oracle.chunks.add(chunk_hash(reader.read(part) or b""))
 
 
+async def wait_for_quarantine(node: DemoNode) -> None:
+    """A node that is not the only voter sets a damaged log aside and restarts, which would end a repair."""
+    await eventually(lambda: any(node.data.glob("ledger.db.damaged-*")))
+    await node.wait_until_ready()
+
+
 async def play(drill: Drill, random: Random) -> None:
     names = [node.name for node in drill.school.nodes]
     survivors = [random.choice(names[:3])] if random.random() < 0.7 else []
     survivors += [name for name in names[3:] if random.random() < 0.6]
     sticks = [stick for stick in drill.sticks if random.random() < 0.5]
     oracle = Oracle()
-    for name in survivors:
-        damage_computer(drill, drill.nodes[name], random, oracle)
+    damaged = [name for name in survivors if damage_computer(drill, drill.nodes[name], random, oracle)]
     if not oracle.provable:
         sticks = sticks or drill.sticks[:1]
     for stick in sticks:
@@ -99,13 +107,15 @@ async def play(drill: Drill, random: Random) -> None:
     may_have_quorum = survivors == ["A"] and len(names) < 3
     site = random.choice(survivors + (["N"] if sticks and not may_have_quorum else []))
     await drill.turn_on("".join({site, *survivors}))
+    for name in () if may_have_quorum else damaged:
+        await wait_for_quarantine(drill.nodes[name])
 
     node = drill.nodes[site]
     keys = drill.kit if sticks else drill.administrator
     summary = await repair_school(node.link, keys, *sticks, lost=set(names) - set(survivors))
 
     lost = oracle.lost(drill)
-    assert await drill.lost(node) == lost, (site, survivors, sticks, summary)
+    assert await drill.lost(node) == lost, (site, survivors, sticks, summary.describe())
     assert [line.split(" / ")[1] for line in summary.missing_files] == [
         f"Week {week.number}"
         for week in drill.weeks
