@@ -17,6 +17,7 @@ Each item is encrypted once under a random key, which is wrapped for each reader
 An extension is private, but includes a commitment that the student can open later:
 
     permit       BLAKE2b("LMS/v1/permit\\0" + secret (32 random bytes) + student u64 + until u64, ms UTC)
+    subject      BLAKE2b("LMS/v1/subject\\0" + BLAKE2b("LMS/v1/subject-secret\\0" + secret) + student u64)
 
 Readers recompute the context from the signed envelope. An item copied into someone else's submission
 therefore fails three checks: the context in the wrapped key, the key commitment and the associated data. The
@@ -79,6 +80,8 @@ _PREDECESSOR_TAG = domain_tag("predecessor")
 _RECOVERED_KEYS_TAG = domain_tag("recovered-keys")
 _PREDECESSOR_KEY_TAG = domain_tag("predecessor-key")
 _PERMIT_TAG = domain_tag("permit")
+_SUBJECT_TAG = domain_tag("subject")
+_SUBJECT_SECRET_TAG = domain_tag("subject-secret")
 _pack_chunk_position = struct.Struct(">QB").pack
 _pack_permit = struct.Struct(">QQ").pack
 
@@ -157,6 +160,16 @@ def permit_commitment(secret: bytes, student: int, until: int) -> bytes:
     if len(secret) != KEY_BYTES:
         raise InvalidKeyError(f"A permit secret must be {KEY_BYTES} bytes, not {len(secret)}.")
     return tagged_hash(_PERMIT_TAG, secret, _pack_permit(student, until))
+
+
+def subject_secret(permit_secret: bytes) -> bytes:
+    """Derive the 32 bytes that open a `subject_commitment`. They do not open the permit."""
+    return tagged_hash(_SUBJECT_SECRET_TAG, permit_secret)
+
+
+def subject_commitment(secret: bytes, student: int) -> bytes:
+    """Return a 32-byte hiding commitment to the student of an override, given its `subject_secret`."""
+    return tagged_hash(_SUBJECT_TAG, secret, student.to_bytes(8, "big"))
 
 
 def wrap_item_key(key: bytes, recipient_public: bytes, context: EncryptionContext) -> bytes:

@@ -28,7 +28,13 @@ from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.submissions import SubmissionAccept
 from lms_desktop.school.years import CURRENT_COURSES
-from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
+from lms_desktop.trust.item_encryption import (
+    generate_item_key,
+    permit_commitment,
+    subject_commitment,
+    subject_secret,
+    wrap_item_key,
+)
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 
 
@@ -249,6 +255,7 @@ async def build_override(
             wrap_item_key(key, student, context),
             wrap_item_key(key, assistants, context),
             permit_commitment(content.secret, holder, content.until or 0),
+            subject_commitment(subject_secret(content.secret), content.student),
         )
 
     return build_command

@@ -62,6 +62,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasures, list_last_erasures
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow, get_staff_key, list_courses
+from lms_desktop.school.courses.overrides import SubjectProof, list_erasable_overrides
 from lms_desktop.school.courses.student_keys import StudentKeyConfirm
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.grading import rewrap as school_rewrap
@@ -91,8 +92,10 @@ from lms_desktop.school.records import (
     record_label,
 )
 from lms_desktop.school.schema import Command
+from lms_desktop.school.tentative import is_tentative
 from lms_desktop.school.workspaces.workspaces import RestoredKeys
 from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES, CourseScope
+from lms_desktop.trust.item_encryption import subject_secret
 
 AUTOSAVE_RECHECK_S = 600
 """How often to look again for a re-invited student's autosaves, whose computers may have been off."""
@@ -290,6 +293,7 @@ class Rewrapper:
             override
             for override in override_set.history
             if predates_erasure(override)
+            and not is_tentative(override.row.position)
             and override.row.override not in self._erased
             and (await get_course(self._session, override.row.course)).is_staff
             and (
@@ -299,8 +303,15 @@ class Rewrapper:
         ]
         for start in range(0, len(old), limits.MAX_PURGE_ENTRIES):
             batch = old[start : start + limits.MAX_PURGE_ENTRIES]
-            purge = Purge(tuple(override.row.position for override in batch), _("Personal data erasure"))
-            await self._session.send(purge, label=_("Erase content"), is_automatic=True)
+            proofs = tuple(
+                SubjectProof(each.row.override, each.content.student, subject_secret(each.content.secret))
+                for each in batch
+            )
+            # A forged override may have no valid proof, and must not hold up the others.
+            rows = await self._session.query(list_erasable_overrides, self._session.person.number, proofs)
+            if rows:
+                purge = Purge(tuple(row.position for row in rows), _("Personal data erasure"), proofs=proofs)
+                await self._session.send(purge, label=_("Erase content"), is_automatic=True)
             self._erased |= {override.row.override for override in batch}
 
     async def _find_stale_students(

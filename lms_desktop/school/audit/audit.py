@@ -13,7 +13,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
 from lms_desktop.school.audit.held_changes import IS_UNDECIDED_SQL
 from lms_desktop.school.courses.drafts import erase_drafts_of
-from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.courses.overrides import Override, SubjectProofs, list_erasable_overrides
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.home_access.devices import DeviceGrant, ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
@@ -76,6 +76,7 @@ class Purge(Command):
         entries: Log indexes in ascending order. There may be none if `person` is set.
         person: Set when all of a person's content is being erased. Their course staff then purge the
             overrides about them, which only staff can identify.
+        proofs: Staff must give one for each such override.
     """
 
     entries: Annotated[
@@ -85,6 +86,7 @@ class Purge(Command):
     reason: Annotated[str, single_line(limits.MAX_REASON_LENGTH)]
     person: Number | None = None
     departure: Departure = 0
+    proofs: SubjectProofs = ()
 
 
 class Checkpoint(Command):
@@ -123,12 +125,6 @@ CREATE INDEX IF NOT EXISTS school_audit_erasures ON school_audit (person, positi
 _ErasedForms = Mapping[int, tuple[int, bytes]]
 """The command kind and the hash of the erased form, by log index."""
 
-_TAUGHT_OVERRIDES = """
-SELECT o.position FROM school_overrides o
-JOIN school_staff s ON s.course = o.course AND s."group" = 0
-WHERE s.person = ? AND o.position
-"""
-
 
 def _require_purge_permission(
     db: Database, command: Purge, ctx: CommandContext, *, is_automatic: bool
@@ -136,7 +132,7 @@ def _require_purge_permission(
     """Reject a purge unless its author may erase all of its entries.
 
     Administrators may erase anything. Machines may erase ended device grants and entries that are scheduled
-    for erasure. Staff may erase the extensions and exemptions of their own courses.
+    for erasure. Staff may erase the extensions and exemptions of erased students in their own courses.
     """
     refusal = Outcome.NOT_ADMINISTRATOR
     if not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR:
@@ -148,8 +144,8 @@ def _require_purge_permission(
         due = {*ended_grant_entries(db, ctx.timestamp), *scheduled_erasures(db)}
         require(due.issuperset(command.entries), Outcome.NOT_ADMINISTRATOR)
     else:
-        overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
-        require(len(overrides) == len(command.entries), refusal)
+        proven = {row.position for row in list_erasable_overrides(db, ctx.author, command.proofs)}
+        require(proven.issuperset(command.entries), refusal)
 
 
 def _require_erasable(entries: Sequence[int], ctx: CommandContext) -> _ErasedForms:

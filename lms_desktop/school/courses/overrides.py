@@ -26,8 +26,9 @@ from lms_desktop.school.encrypted_items import (
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.erasures import ErasureStamp
+from lms_desktop.school.people.erasures import ErasureStamp, erasure_mark
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quotas import is_charged_sql
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -53,7 +54,7 @@ from lms_desktop.school.schema import (
     length_range,
 )
 from lms_desktop.school.years import ALL_COURSES, CourseScope
-from lms_desktop.trust.item_encryption import permit_commitment
+from lms_desktop.trust.item_encryption import permit_commitment, subject_commitment
 from lms_desktop.wire import Record
 
 
@@ -67,6 +68,7 @@ class Override(Command):
         assistants: The item key, wrapped in the same way for the student's group.
         permit: A hash of the student, the new due date and a secret. The student proves their extension by
             revealing these in an `ExtensionPermit`.
+        subject: A hash of the student and another secret. See `SubjectProof`.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
@@ -76,6 +78,7 @@ class Override(Command):
     student: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
     assistants: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
     permit: Hash
+    subject: Hash
 
 
 class ExtensionPermit(Record):
@@ -89,6 +92,16 @@ class ExtensionPermit(Record):
     secret: Hash
 
 
+class SubjectProof(Record):
+    """Shows whose an override is, but not its terms, so that staff can erase it with that student's data."""
+
+    override: Number
+    student: Number
+    secret: Hash
+
+
+SubjectProofs = Annotated[tuple[SubjectProof, ...], length_range(0, limits.MAX_PURGE_ENTRIES)]
+
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_overrides (
     override INTEGER PRIMARY KEY,
@@ -96,6 +109,7 @@ CREATE TABLE IF NOT EXISTS school_overrides (
     assignment INTEGER NOT NULL, -- its current ID
     addressed INTEGER NOT NULL, -- the ID in the command, to which the ciphertext is bound
     permit BLOB NOT NULL,
+    subject BLOB NOT NULL,
     student_wrapped_key BLOB NOT NULL,
     assistants BLOB NOT NULL,
     erasure_stamp INTEGER NOT NULL,
@@ -126,9 +140,8 @@ def _apply_override(db: Database, command: Override, ctx: CommandContext) -> Rul
     require(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
     require(len(content.ciphertext) <= limits.MAX_OVERRIDE_BYTES, Outcome.INVALID)
     validate_encrypted_item(db, course, 0, content)
-    override_count = select_int(
-        db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (command.assignment,)
-    )
+    sql = f"SELECT count(*) FROM school_overrides o WHERE assignment = ? AND {is_charged_sql('o')}"
+    override_count = select_int(db, sql, (command.assignment,))
     require(override_count < limits.MAX_OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
     override = require_new_item(db, ctx)
     store_item(db, command, ctx, "override", content, course=course, assignment=command.assignment)
@@ -140,6 +153,7 @@ def _apply_override(db: Database, command: Override, ctx: CommandContext) -> Rul
         addressed=command.assignment,
         assignment=command.assignment,
         permit=command.permit,
+        subject=command.subject,
         student_wrapped_key=command.student,
         assistants=command.assistants,
         erasure_stamp=content.erasure_stamp,
@@ -170,6 +184,27 @@ def verify_extension_permit(
     )
     require(commitment == permit_commitment(permit.secret, student, permit.until), Outcome.INVALID_PERMIT)
     return permit.until
+
+
+class ErasableOverrideRow(Row):
+    """The log index of an override that an instructor may erase."""
+
+    position: int
+
+
+@query
+def list_erasable_overrides(db: Database, person: int, proofs: SubjectProofs) -> list[ErasableOverrideRow]:
+    """Return those overrides of an instructor's courses that provably predate their student's erasure."""
+    sql = """
+        SELECT o.position FROM school_overrides o
+        CROSS JOIN school_staff s ON s.course = o.course AND s."group" = 0 AND s.person = ?
+        WHERE o.override = ? AND o.subject = ? AND min(o.position, o.erasure_stamp) < ?"""
+    rows = []
+    for proof in proofs:
+        subject = subject_commitment(proof.secret, proof.student)
+        cursor = db.execute(sql, (person, proof.override, subject, erasure_mark(db, proof.student)))
+        rows += fetch_rows(ErasableOverrideRow, cursor)
+    return rows
 
 
 class OverrideIdRow(Row):

@@ -60,6 +60,7 @@ STRUCTURAL_FIELDS = {
     ("ReceiptClaim", "envelope"),
     ("PersonAdd", "invitation"),
     ("Override", "permit"),
+    ("Override", "subject"),
     ("RecordSave", "type"),
     ("RecordSave", "parts"),
     ("CardIssue", "type"),

@@ -5,20 +5,35 @@ from datetime import UTC, datetime
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.school import deadlines
+from lms_desktop.school import deadlines, limits
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses import assignments
 from lms_desktop.school.courses.assignments import Assignment, AssignmentClose, AssignmentEdit
-from lms_desktop.school.courses.courses import CourseUnenrol
-from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit
+from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
+from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit, SubjectProof
 from lms_desktop.school.deadlines import MINUTE, DeadlineSource, Timing, from_local
 from lms_desktop.school.grading import grades
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.submissions import submission_status, submissions
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
+from lms_desktop.trust.item_encryption import subject_secret
 from tests.school.first_week import FirstWeek
-from tests.school.world import DAY, PERMIT_SECRET, START, ZONE, Classroom, make_override, seed
+from tests.school.tombstones import replay_with_tombstones
+from tests.school.world import (
+    ADMIN,
+    DAY,
+    PERMIT_SECRET,
+    START,
+    ZONE,
+    Classroom,
+    make_generation,
+    make_override,
+    seed,
+    signing_key_for,
+)
 
 DUE = START + 3 * DAY  # of the classroom's assignment
 
@@ -329,3 +344,47 @@ def test_feedback_file_is_replicated_and_counts_towards_quota(classroom: Classro
         world.accept(classroom.instructor, GradeFile(classroom.assignment, classroom.bo, seed("r"), 1 << 32))
     over_quota = GradeFile(classroom.assignment, classroom.bo, seed("r"), 1 << 32)
     assert world.reject(classroom.instructor, over_quota) is Outcome.QUOTA_EXCEEDED
+
+
+def add_override_to_purge(room: Classroom, student: int, stamp: int = 0) -> Purge:
+    """Add a student's override, and return a purge which claims that it is Ann's."""
+    command = make_override(room.assignment, student)
+    command = replace(command, content=replace(command.content, erasure_stamp=stamp))
+    override = room.world.accept(room.instructor, command)
+    proof = SubjectProof(override, room.ann, subject_secret(PERMIT_SECRET))
+    return Purge((room.world.index,), "Erasure", proofs=(proof,))
+
+
+def test_an_instructor_erases_only_the_earlier_overrides_of_an_erased_student(classroom: Classroom) -> None:
+    world = classroom.world
+    teacher = classroom.instructor
+    assistant = world.add_person("tom", Role.INSTRUCTOR)
+    world.add_group(teacher, classroom.course, [assistant], classroom.ann)
+    own = add_override_to_purge(classroom, classroom.ann, stamp=10_000)
+    classmates = add_override_to_purge(classroom, classroom.bo)
+    assert world.reject(teacher, own) is Outcome.NOT_ADMINISTRATOR
+    world.accept(ADMIN, Purge((), "Asked", classroom.ann))
+    later = add_override_to_purge(classroom, classroom.ann, stamp=world.index)
+    waiting = add_override_to_purge(classroom, classroom.ann)
+    for purge in (classmates, later, replace(own, proofs=()), replace(classmates, proofs=own.proofs)):
+        assert world.reject(teacher, purge) is Outcome.NOT_ADMINISTRATOR
+    for author in (assistant, classroom.other_instructor):
+        assert world.reject(author, own) is Outcome.NOT_ADMINISTRATOR
+    world.accept(teacher, own)
+    world.accept(teacher, waiting)
+    assert replay_with_tombstones(world, own.entries + waiting.entries).tables() == world.tables()
+
+
+def test_a_reset_gives_back_the_overrides_that_a_thief_used_up(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "MAX_OVERRIDES", 1)
+    world = classroom.world
+    teacher = classroom.instructor
+    thief = classroom.other_instructor
+    world.accept(teacher, CourseSetStaff(classroom.course, make_generation(teacher, thief, number=2)))
+    override = make_override(classroom.assignment, classroom.ann)
+    world.accept(thief, override)
+    assert world.reject(teacher, override) is Outcome.TOO_MANY_OVERRIDES
+    world.accept(ADMIN, PersonInvite(thief, signing_key_for("reset").public))
+    world.accept(teacher, override)

@@ -312,7 +312,7 @@ def test_override_does_not_reveal_its_student(classroom: Classroom) -> None:
     for student in (classroom.ann, classroom.bo):
         world = classroom.world.copy()
         world.accept(classroom.instructor, make_override(classroom.assignment, student, START + 4 * DAY))
-        world.db.execute("UPDATE school_overrides SET permit = x''")
+        world.db.execute("UPDATE school_overrides SET permit = x'', subject = x''")
         tables.append(world.tables())
         assert world.audit(1)[0].message == (
             "Tess Teacher changed a student's extension or exemption for “Essay” in “History”."
