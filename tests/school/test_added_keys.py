@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.courses import CourseSetStaff, list_key_generations
 from lms_desktop.school.courses.drafts import DraftDelete, DraftSave, list_removed_drafts
 from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import list_unshared_versions
@@ -18,7 +19,7 @@ from lms_desktop.school.submissions.submissions import SubmissionRow, list_submi
 from tests.school.discussions.debate import Debate
 from tests.school.first_week import reset_person_keys
 from tests.school.tombstones import replay_with_tombstones
-from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
+from tests.school.world import ADMIN, Classroom, fake_encrypted_item, make_generation, seed
 
 
 @pytest.fixture
@@ -158,3 +159,9 @@ def test_quota_returns_before_the_new_invitation_is_used(
     world.accept(thief, upload)
     world.accept(ADMIN, PersonInvite(thief, seed("reset")))
     world.accept(classroom.instructor, upload)
+
+
+def test_only_a_repair_adds_recovered_keys_to_a_course(classroom: Classroom) -> None:
+    generation = replace(make_generation(classroom.instructor, number=2), recovered=b"false")
+    classroom.world.accept(classroom.instructor, CourseSetStaff(classroom.course, generation))
+    assert not any(row.recovered for row in list_key_generations(classroom.world.db, classroom.course))

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock, patch
 import pytest
 
 from lms_desktop.client.courses import course, staff
+from lms_desktop.client.courses.key_rotation import load_group_predecessor, rotate_exposed_keys
 from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.forgotten_passphrases import approve_reset
@@ -22,7 +23,7 @@ from lms_desktop.client.rollover import course_setup
 from lms_desktop.client.rollover.course_setup import set_up_courses
 from lms_desktop.client.rollover.planning import RolloverChoices
 from lms_desktop.client.session import CommandRef, Session
-from lms_desktop.school.courses.courses import Course, CourseSetGroup, list_groups
+from lms_desktop.school.courses.courses import MAX_RECOVERED_GROUP_KEYS, Course, CourseSetGroup, list_groups
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import GradeRelease, GradeWrappedKey, list_assignment_grades
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, list_items_outside_group
@@ -214,3 +215,31 @@ async def test_a_new_assistant_opens_work_from_before_a_forged_group_key(
     await save_group(classroom, omar, [mia], [tom])
     (grade,) = await omar.query(list_assignment_grades, classroom.assignment)
     assert (await tom.decryptor.decrypt_as_staff(grade, GradeContent)).points == 1800
+
+
+@async_test
+async def test_each_rotation_passes_on_the_oldest_cut_off_group_keys(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    course_id = classroom.course
+    mia = classroom.students[0]
+    await save_group(classroom, omar, [mia], [])
+    parent = await omar.decryptor.staff_recipient(course_id)
+    (group,) = await omar.query(list_groups, course_id)
+    for number in range(2, MAX_RECOVERED_GROUP_KEYS + 3):
+        wrong = EncryptionKey.generate()
+        forged = create_key_generation(
+            omar.cluster_id, group.group, number, {}, parent, wrong, author=omar.keys.signing
+        )
+        await omar.send(CourseSetGroup(course_id, group.group, "Set", (mia.person.number,), forged), label="")
+
+    async def list_cut_off() -> list[bytes]:
+        (row,) = await omar.query(list_groups, course_id)
+        return [key.public for key in (await load_group_predecessor(omar, course_id, row)).cut_off]
+
+    genuine = await omar.decryptor.course_key(course_id, 1, group.group)
+    assert genuine.public in await list_cut_off()
+    await add_colleague(classroom)
+    assert len(await list_cut_off()) == 1
+    await reset(classroom.admin, "nora")
+    await rotate_exposed_keys(omar)
+    assert await list_cut_off() == []
