@@ -31,7 +31,7 @@ OTHER_CONTENT = {
 OTHER_TABLES = {
     "Exported with their items": """
         items records linked_blobs record_parts submissions submission_status grades grade_files overrides
-        attempts threads posts exchanges topic_posts topic_versions""",
+        attempts threads posts exchanges topic_posts topic_versions removed_records""",
     "Exported through the audit log": """
         audit rejections invitations erased erasure_marks script_withdrawals rewrap_requests""",
     "Reported if a page is in no script": "page_placements",
@@ -42,7 +42,7 @@ OTHER_TABLES = {
         seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
         promotions declared_bytes cards closed_rosters""",
     "Waiting or restorable": "unpublished_items waits wait_witnesses file_listings listed_courses",
-    "Former versions, which are erased with their items": "removed_records removed_drafts deleted_scans",
+    "Former versions, which are erased with their items": "removed_drafts deleted_scans",
     "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan

@@ -2,8 +2,8 @@
 
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.placement import move
-from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.records import save_record
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.records import decrypt_records, delete_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import list_plan_entries
@@ -23,6 +23,7 @@ from lms_desktop.school.records import (
     RecordAddress,
     RecordBlob,
     RecordContent,
+    RecordRow,
     Writers,
     list_records,
     record_label,
@@ -51,10 +52,35 @@ class RecordHistory:
     async def load(self) -> list[FormerVersionRow]:
         """Return the versions, type by type and then oldest first. Nothing is decrypted."""
         versions = []
-        for kind in RECORD_TYPES.values():
-            if kind.POLICY.writers is not Writers.STUDENT and kind not in _UNLISTED:
-                versions += await self._session.query(list_former_versions, self._course_id, kind.TYPE)
+        for kind in _listed_types():
+            versions += await self._session.query(list_former_versions, self._course_id, kind.TYPE)
         return versions
+
+    async def load_unreadable(self) -> list[RecordRow]:
+        """Return the current records of which no version in use opens, such as a thief's new ones."""
+        session = self._session
+        unreadable = []
+        for kind in _listed_types():
+            if kind.APPEND_ONLY:
+                continue
+            rows = await session.query(list_records, kind.TYPE, 0, self._course_id)
+            for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
+                if isinstance(content, CannotDecryptError) and not await self._has_readable_version(row):
+                    unreadable.append(row)
+        return unreadable
+
+    async def _has_readable_version(self, row: RecordRow) -> bool:
+        versions = await self._session.query(
+            list_records, row.type, 0, row.course, row.assignment, row.student, row.slot, True
+        )
+        contents = await decrypt_records(self._session, versions, RECORD_TYPES[row.type])
+        return any(isinstance(content, RecordContent) for content in contents)
+
+    async def clear(self, row: RecordRow) -> WriteResult:
+        """Delete an unreadable record. Raises `UpdateRequiredError` if a newer app might read it."""
+        await self._session.decryptor.require_current_app()
+        (sent,) = await delete_records(self._session, [row])
+        return sent
 
     async def read(self, version: FormerVersionRow) -> tuple[RecordAddress, RecordContent]:
         """Return a version's address and content, or raise `CannotDecryptError`."""
@@ -98,6 +124,11 @@ class RecordHistory:
         entries = await self._session.query(list_plan_entries, self._course_id)
         if all(entry.plan_id != plan_id for entry in entries):
             await move(self._session, course=self._course_id, items=[plan_id], section=None, before=None)
+
+
+def _listed_types() -> list[type[RecordContent]]:
+    kinds = RECORD_TYPES.values()
+    return [kind for kind in kinds if kind.POLICY.writers is not Writers.STUDENT and kind not in _UNLISTED]
 
 
 def _linked_blobs(content: RecordContent) -> list[RecordBlob]:

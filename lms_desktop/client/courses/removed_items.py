@@ -39,7 +39,7 @@ class RemovedItem:
     """Something that was saved or decided at `timestamp` (Unix ms), and has since gone from view.
 
     Attributes:
-        restore: Brings it back. None if that is not possible.
+        restore: Brings it back, or clears a damaged record. None if that is not possible.
     """
 
     text: str
@@ -106,6 +106,11 @@ async def _load_records(session: Session, course_id: int) -> list[RemovedItem]:
         items.append(
             RemovedItem(text, version.author_name, version.timestamp, partial(history.restore, version))
         )
+    for row in await history.load_unreadable():
+        students = await session.query(get_person_keys, row.student) if row.student else []
+        name = " · ".join((record_label(row.type), *(student.name for student in students)))
+        text = _("Damaged (restoring clears it): {record}").format(record=name)
+        items.append(RemovedItem(text, row.author_name, row.timestamp, partial(history.clear, row)))
     return items
 
 

@@ -27,7 +27,7 @@ def format_archive_time(time_ms: int | None, zone: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class PersonalItem(Generic[C]):
-    """A decrypted item. It `is_replaced` if the user can see a later version of the same record."""
+    """A decrypted item. It `is_replaced` if it was removed, or the user can see a later version."""
 
     row: PersonalItemRow
     content: C

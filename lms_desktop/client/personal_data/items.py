@@ -323,9 +323,9 @@ async def export_items(export: StudentCourseExport) -> None:
         # Another class may have signed the card that replaced this course's last one.
         cards = {row.item for row in await export.session.query(list_released_cards, export.student)}
         rows = [row for row in rows if row.type != ReportCard.TYPE or row.item in cards]
-    newest = {(row.type, row.assignment, row.slot): row for row in rows}
+    newest = {(row.type, row.assignment, row.slot): row for row in rows if not row.is_removed}
     for row in rows:
-        is_replaced = row.slot is not None and newest[row.type, row.assignment, row.slot] is not row
+        is_replaced = row.slot is not None and newest.get((row.type, row.assignment, row.slot)) is not row
         with export.reading(*_describe(export, row)):
             if row.type not in ITEM_EXPORTERS:
                 raise UpdateRequiredError
@@ -342,7 +342,7 @@ async def _export_item(export: StudentCourseExport, item: PersonalItem[Any]) -> 
     entry.add(_("Saved"), time, row.author_name)
     entry.add(
         _("Status"),
-        _("Not released") if row.student_key is None else "",
+        _("Not released") if row.student_key is None and not row.is_removed else "",
         _("Earlier version") if item.is_replaced else "",
     )
     with export.reading(heading, title, time):

@@ -5,7 +5,13 @@ from typing import Final, NamedTuple
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.memberships import OPEN
 from lms_desktop.school.courses.overrides import OverrideIdRow
-from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, is_live_sql, join_item
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    ContentState,
+    EncryptedRow,
+    is_live_sql,
+    join_item,
+)
 from lms_desktop.school.paper.placements import PageState
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.schema import Database
@@ -17,12 +23,14 @@ class PersonalItemRow(EncryptedRow):
     Attributes:
         slot: None unless it is a version of a declared record.
         thread: For a message, the log index at which its thread began. Otherwise 0.
+        is_removed: It is a deleted or pruned version, which only staff can read.
     """
 
     item: int
     type: str
     slot: int | None
     thread: int
+    is_removed: bool
     position: int
     author_name: str
 
@@ -34,14 +42,15 @@ def list_personal_items(db: Database, student: int, course: int) -> list[Persona
     Erased and discarded items are left out.
     """
     sql = f"""
-        SELECT i.*, {ITEM_COLUMNS}, d.slot, coalesce(t.position, 0) AS thread,
-            coalesce(p.name, '') AS author_name
+        SELECT i.*, {ITEM_COLUMNS}, coalesce(d.slot, x.slot) AS slot, coalesce(t.position, 0) AS thread,
+            x.item NOT NULL AS is_removed, coalesce(p.name, '') AS author_name
         FROM school_items i {join_item("i.item")}
         LEFT JOIN school_records d ON d.item = i.item
+        LEFT JOIN school_removed_records x ON x.item = i.item
         LEFT JOIN school_posts m ON m.post = i.item
         LEFT JOIN school_threads t ON t.question = coalesce(m.question, i.item)
         LEFT JOIN school_people p ON p.person = i.author
-        WHERE i.student = ? AND i.course = ? AND {is_live_sql("i")}
+        WHERE i.student = ? AND i.course = ? AND i.state <= {ContentState.REMOVED:d}
         ORDER BY thread, i.position"""
     return fetch_rows(PersonalItemRow, db.execute(sql, (student, course)))
 

@@ -1,5 +1,7 @@
 """Instructors restore the records that someone overwrote or deleted."""
 
+from pathlib import Path
+
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit
@@ -11,8 +13,11 @@ from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.gradebook.gradebook import ManualGrade
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import Classroom
 from tests.school.sample_assignments import ESSAY
+from tests.school.world import fake_encrypted_item
+from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
 from tests.support.rubrics import RUBRIC
 
@@ -77,3 +82,33 @@ async def test_a_deleted_draft_returns_with_its_rubric(classroom: Classroom) -> 
     (draft,) = await drafts.list_drafts(omar, course=course_id)
     (rubric,) = await load_records(omar, AssignmentRubric, course=course_id, assignment=draft.number)
     assert rubric.content == AssignmentRubric(RUBRIC)
+
+
+@async_test
+async def test_a_record_without_a_readable_version_is_cleared(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    course_id = classroom.course
+    mia = classroom.students[0].person
+    await save_record(omar, ManualGrade(900), course=course_id, student=mia.number, slot=77)
+    for slot in (77, 78):
+        junk = RecordSave(ManualGrade.TYPE, course_id, None, mia.number, slot, None, fake_encrypted_item())
+        await omar.send(junk, label="")
+    damaged, _replaced = await load_removed_items(omar, course_id)
+    assert damaged.text.startswith("Damaged")
+    await restore_oldest(classroom, mia.name, 2)
+    (grade,) = await load_records(omar, ManualGrade, course=course_id)
+    assert grade.content == ManualGrade(900)
+
+
+@async_test
+async def test_an_instructors_export_has_deleted_versions(classroom: Classroom, tmp_path: Path) -> None:
+    omar = classroom.instructor
+    mia = classroom.students[0]
+    student = mia.person.number
+    await save_record(omar, ManualGrade(98765), course=classroom.course, student=student, slot=77)
+    (grade,) = await load_records(omar, ManualGrade, course=classroom.course)
+    await delete_records(omar, [grade.row])
+    archive = await export_archive(omar, student, tmp_path)
+    assert "987.65" in archive
+    assert "Earlier version" in archive
+    assert "987.65" not in await export_archive(mia, student, tmp_path)
