@@ -8,7 +8,7 @@ each type chooses, such as a term's ID or a random number. To *release* a versio
 key.
 
 A version that staff wrote is never destroyed by a deletion or by later saves. It is *removed*: it moves to
-``school_removed_records``, where only `record_history` looks for it (ADR 0092).
+``school_removed_records``, where `record_history` and data exports look for it (ADR 0092).
 """
 
 from collections.abc import Mapping, Sequence
@@ -381,6 +381,7 @@ CREATE TABLE IF NOT EXISTS school_records (
     conflicting INTEGER NOT NULL,
     is_released INTEGER NOT NULL,
     released_at INTEGER,
+    first_key INTEGER NOT NULL DEFAULT 0, -- see _first_key
     linked_bytes INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
@@ -425,11 +426,20 @@ class _Version(NamedTuple):
     author: int
     edited_at: int
     conflicting: bool
+    first_key: int
+
+
+def _first_key(db: Database, policy: RecordPolicy, address: RecordAddress) -> int:
+    """Return the student's first key since their last reset, or 0 unless students write this record."""
+    if policy.writers is not Writers.STUDENT:
+        return 0
+    return select_int(db, "SELECT first_key FROM school_people WHERE person = ?", (address.student,))
 
 
 def _list_versions(db: Database, record_type: str, address: RecordAddress) -> list[_Version]:
     sql = f"""
-        SELECT d.item, d.position, d.is_released, i.client_session, i.author, d.edited_at, d.conflicting
+        SELECT d.item, d.position, d.is_released, i.client_session, i.author, d.edited_at, d.conflicting,
+            d.first_key
         FROM school_records d CROSS JOIN school_items i ON i.item = d.item
         WHERE {_IN_SCOPE} AND d.slot = ? ORDER BY d.position DESC"""
     return [_Version(*row) for row in db.execute(sql, (record_type, *address))]
@@ -473,8 +483,11 @@ def linked_blob_sizes(db: Database, after: int) -> list[tuple[list[bytes], int, 
 
 
 def unlink_blobs(db: Database, record_type: str, address: RecordAddress) -> None:
-    """Stop keeping the blobs that a record's versions link to."""
+    """Stop keeping the blobs that a record's versions link to, except those from before a reset."""
+    first_key = _first_key(db, RECORD_TYPES[record_type].POLICY, address)
     for version in _list_versions(db, record_type, address):
+        if version.first_key != first_key:
+            continue
         db.execute("DELETE FROM school_linked_blobs WHERE position = ?", (version.position,))
         db.execute("UPDATE school_records SET linked_bytes = 0 WHERE item = ?", (version.item,))
 
@@ -625,7 +638,7 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
         sql = f"SELECT total(size) FROM school_items i WHERE student = ? AND {is_charged_sql('i')}"
         require_quota(db, command.student, command.blob.size, sql)
     if command.linked_bytes:  # A separate total, so that workspaces cannot block quiz answers or feedback.
-        pruned = earlier[-1].item if len(earlier) >= policy.versions else 0
+        pruned = earlier[policy.versions - 1].item if len(earlier) >= policy.versions else 0
         sql = f"""
             SELECT total(d.linked_bytes) FROM school_items i CROSS JOIN school_records d ON d.item = i.item
             WHERE i.student = ? AND i.item <> ? AND {is_charged_sql("i")}"""
@@ -648,15 +661,17 @@ def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item:
 
 
 def _prune_versions(
-    db: Database, policy: RecordPolicy, earlier: list[_Version], *, is_released: bool
+    db: Database, policy: RecordPolicy, earlier: list[_Version], first_key: int, *, is_released: bool
 ) -> None:
     """Delete a record's oldest versions to make room for a new one.
 
-    Unless the new version `is_released`, the version that the student currently sees is kept.
+    Unless the new version `is_released`, the version that the student currently sees is kept. So is a
+    student's last version before each reset, because whoever reset them may have used the invitation.
     """
     visible = None if is_released else next((version for version in earlier if version.is_released), None)
+    before_resets = {old.first_key: old for old in reversed(earlier) if old.first_key != first_key}
     for version in earlier[policy.versions - 1 :]:
-        if version is not visible:
+        if version is not visible and version not in before_resets.values():
             _drop_version(db, policy, version.item)
 
 
@@ -689,6 +704,7 @@ def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) ->
     _store_content(db, command, ctx, item)
     is_released = command.content.student is not None
     edited_at = min(command.edited_at or ctx.timestamp, ctx.timestamp)
+    first_key = _first_key(db, policy, address)
     conflicting = False
     is_overtaken = False
     if earlier and earlier[0].item != command.replaces:
@@ -708,6 +724,7 @@ def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) ->
         conflicting=conflicting,
         is_released=is_released,
         released_at=ctx.timestamp if is_released else None,
+        first_key=first_key,
         linked_bytes=command.linked_bytes,
     )
     links = [(ctx.index, manifest) for manifest in command.linked_blobs]
@@ -718,7 +735,7 @@ def apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) ->
         if is_overtaken:
             _drop_version(db, policy, item)
             return RuleResult((item, False), policy.changes, course=address.course, audited=False)
-        _prune_versions(db, policy, earlier, is_released=is_released)
+        _prune_versions(db, policy, earlier, first_key, is_released=is_released)
     return RuleResult(
         (item, conflicting),
         policy.changes,

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school import limits
 from lms_desktop.school.audit import audit
 from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
@@ -15,6 +16,8 @@ from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
+from lms_desktop.school.quizzes.quizzes import AttemptStart, close_attempt
 from lms_desktop.school.quotas import add_declared_bytes
 from lms_desktop.school.records import (
     GroupItemKey,
@@ -26,9 +29,11 @@ from lms_desktop.school.records import (
     SharedKey,
     linked_blob_manifests,
     list_records,
+    unlink_blobs,
 )
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
+from tests.school.first_week import reset_person_keys
 from tests.school.sample_records import Diary, Guide, Mark, Paper, sample_types
 from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, make_generation, seed
@@ -286,3 +291,35 @@ def test_linked_blobs_of_kept_versions_count_towards_the_quota(classroom: Classr
     assert world.reject(staff, replace(command, assignment=None, linked_bytes=1)) is Outcome.QUOTA_EXCEEDED
     world.accept(staff, replace(command, assignment=None, linked_bytes=0))
     world.accept(staff, replace(command, student=classroom.bo))
+
+
+def test_a_students_last_version_before_a_reset_outlasts_later_saves(classroom: Classroom) -> None:
+    world = classroom.world
+    ann = classroom.ann
+    diary = OwnRecordSave(Diary.TYPE, classroom.course, None, ann, 0, None, fake_encrypted_item(student=1))
+    world.accept(ann, diary)
+    world.accept(ann, world.make_passphrase_change(ann, "changed"))
+    last = world.accept(ann, replace(diary, linked_blobs=(seed("work"),)))
+    reset_person_keys(world, ann, "reset")
+    later = [world.accept(ann, diary) for _ in range(Diary.POLICY.versions + 1)]
+    assert visible(classroom, Diary, 0, history=True) == [last, *later[1:]]
+    unlink_blobs(world.db, Diary.TYPE, diary.address)
+    assert linked_blob_manifests(world.db) == [seed("work")]
+
+
+@pytest.mark.parametrize("is_collected", [False, True])
+def test_a_collected_attempt_keeps_the_uploads_of_its_checkpoint(
+    classroom: Classroom, is_collected: bool
+) -> None:
+    world = classroom.world
+    ann = classroom.ann
+    item = fake_encrypted_item(student=1)
+    quiz = world.add_quiz(classroom.instructor, classroom.course, QuizSettings())
+    attempt = world.accept(ann, AttemptStart(quiz, 1, item))
+    checkpoint = OwnRecordSave(
+        AttemptCheckpoint.TYPE, classroom.course, quiz, ann, 0, None, item, linked_blobs=(seed("upload"),)
+    )
+    context = world.apply(ann, checkpoint).context
+    author = classroom.instructor if is_collected else ann
+    close_attempt(world.db, attempt, quiz, ann, 1, replace(context, author=author))
+    assert bool(linked_blob_manifests(world.db)) == is_collected

@@ -485,7 +485,8 @@ def publish_to_course(
     if draft is not None:
         stable_id = _carry_over(db, course, draft.draft, item)
         _delete_draft(db, draft.draft)
-        discard_item(db, draft.draft)  # Otherwise every published file would be stored twice.
+        if scheduled_by is not None:  # Only a schedule's commitment shows that the item repeats the draft.
+            discard_item(db, draft.draft)
         lift_embargo(db, draft.secret)
     if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
         set_plan_record(db, course, plan_id, item, is_section=is_section)
@@ -545,7 +546,7 @@ def list_drafts(db: Database, course: int) -> list[DraftRow]:
 
 @query
 def list_removed_drafts(db: Database, course: int) -> list[DraftRow]:
-    """Return a course's replaced and deleted drafts, except erased ones, oldest first."""
+    """Return a course's replaced, published and deleted drafts, except erased ones, oldest first."""
     sql = f"""
         SELECT d.*, {ITEM_COLUMNS}, x.draft, x.stable_id, p.name AS author_name,
             0 AS conflicting, NULL AS scheduled_at

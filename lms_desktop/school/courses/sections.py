@@ -131,6 +131,7 @@ def _apply_section_edit(db: Database, command: SectionEdit, ctx: CommandContext)
 def _apply_section_remove(db: Database, command: SectionRemove, ctx: CommandContext) -> RuleResult:
     course = _require_section(db, command.section)
     require_instructor(db, course, ctx)
+    db.execute("INSERT INTO school_unpublished_items VALUES (?, ?, 'section')", (command.section, course))
     db.execute("DELETE FROM school_sections WHERE section = ?", (command.section,))
     clear_plan_record(db, command.section)
     return RuleResult((command.section,), Changes.MATERIALS, course=course)

@@ -474,7 +474,8 @@ def close_attempt(
         _insert_attempt(db, attempt, assignment, student, ctx)
     db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (submission, attempt))
     rows = list_attempts(db, assignment, student)
-    if rows and all(row.submission for row in rows):  # Submissions have their own copies of the uploads.
+    # Submissions have their own copies of the uploads, but nodes cannot check that staff collected them all.
+    if ctx.author == student and rows and all(row.submission for row in rows):
         unlink_blobs(db, AttemptCheckpoint.TYPE, RecordAddress(rows[0].course, assignment, student, 0))
 
 

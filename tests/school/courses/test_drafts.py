@@ -19,9 +19,11 @@ from lms_desktop.school.courses.drafts import (
     list_drafts,
     list_due_drafts,
     list_removed_drafts,
+    list_unpublished_revisions,
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRead
+from lms_desktop.school.courses.sections import Section, SectionPublish, SectionRemove
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
@@ -284,3 +286,36 @@ def test_a_false_source_is_not_erased_with_an_item(classroom: Classroom, target:
     world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, draft))
     world.accept(ADMIN, Purge((world.index,), "Asked for"))
     assert scheduled_erasures(world.db) == [draft_index]
+
+
+def test_a_false_source_does_not_lead_through_another_course(classroom: Classroom) -> None:
+    world = classroom.world
+    teacher = classroom.instructor
+    other_course = world.add_course(teacher)
+    first = world.accept(teacher, DraftSave(other_course, None, fake_encrypted_item()))
+    second = world.accept(teacher, DraftSave(other_course, first, fake_encrypted_item()))
+    draft = DraftReference(save_draft(classroom, second), NONCE, bytes(32))
+    draft_index = world.index
+    world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, draft))
+    world.accept(ADMIN, Purge((world.index,), "Asked for"))
+    assert scheduled_erasures(world.db) == [draft_index]
+
+
+@pytest.mark.parametrize("is_scheduled", [False, True])
+def test_a_published_draft_is_kept_unless_nodes_checked_its_content(
+    classroom: Classroom, is_scheduled: bool
+) -> None:
+    world = classroom.world
+    draft, publish = schedule_assignment(classroom, after=0)
+    world.accept(MACHINE_A if is_scheduled else classroom.instructor, publish)
+    kept = [row.draft for row in list_removed_drafts(world.db, classroom.course)]
+    assert kept == ([] if is_scheduled else [draft])
+
+
+def test_a_removed_section_can_be_restored(classroom: Classroom) -> None:
+    world = classroom.world
+    section = world.accept(
+        classroom.instructor, SectionPublish(classroom.course, Section("Week 1"), plan_id=77)
+    )
+    world.accept(classroom.instructor, SectionRemove(section))
+    assert [row.item_type for row in list_unpublished_revisions(world.db, classroom.course)] == ["section"]
