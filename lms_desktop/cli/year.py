@@ -15,6 +15,7 @@ from lms_desktop.client.rollover.planning import (
     RolloverPlan,
     RolloverState,
     can_teach,
+    parse_levels,
     plan_rollover,
 )
 from lms_desktop.client.rollover.starting import check_rollover, load_rollover, start_next_year
@@ -28,6 +29,12 @@ def main(arguments: Sequence[str]) -> int:
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     command = add_command(commands, "start", _("start the next school year"), _start, has_dry_run=True)
     command.add_argument("name", metavar="YEAR", help=_("the name of the new year, such as 2027-28"))
+    command.add_argument(
+        "--levels",
+        type=parse_levels,
+        default=(),
+        help=_("the school's levels, youngest first, such as 7,8,9"),
+    )
     for flag, metavar, summary in (
         ("--move", "OLD=NEW", _("what a class becomes, or nothing if its students leave")),
         ("--teachers", "COURSE=USERNAMES", _("who teaches a course, or nobody to leave it out")),
@@ -183,6 +190,7 @@ def _read_choices(state: RolloverState, options: argparse.Namespace) -> Rollover
         },
         teachers=teachers,
         finish=options.finish,
+        levels=options.levels,
     )
 
 
@@ -197,6 +205,7 @@ def _as_json(plan: RolloverPlan) -> dict[str, object]:
             each.account.username for each in plan.students if each.progression is Progression.REPEATS
         ],
         "leavers": [account.username for account in plan.leavers],
+        "reactivated": [account.username for account in plan.returners],
         "courses": [
             {
                 "title": each.old.content.title,
@@ -211,7 +220,7 @@ def _as_json(plan: RolloverPlan) -> dict[str, object]:
 def _describe(plan: RolloverPlan) -> list[str]:
     lines = [*plan.unfinished_work, describe_year(plan.year)]
     lines += [f"  {term.name}: {term.first_day} – {term.last_day}" for term in plan.terms]
-    lines += [f"{each.old.title} -> {each.becomes or _('They leave the school')}" for each in plan.classes]
+    lines += [f"{each.old.title} -> {each.destination}" for each in plan.classes]
     labels = {Progression.REPEATS: _("Repeats"), Progression.LEAVES: _("Leaves")}
     for student in plan.students:
         if student.progression in labels:
@@ -222,4 +231,4 @@ def _describe(plan: RolloverPlan) -> list[str]:
         lines.append(
             f"{course.status.label}: {course.old.content.title} · {plan.state.names(course.teachers)}"
         )
-    return [*lines, plan.summary]
+    return [*lines, *plan.notable_moves, plan.summary]

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.class_teachers import find_tutor_group, set_class_teachers
 from lms_desktop.client.cohorts.cohorts import link_cohort, load_cohorts, save_cohort
 from lms_desktop.client.courses.course import create_course, list_courses
 from lms_desktop.client.errors import InvalidInputError
@@ -162,6 +163,7 @@ async def set_up_class(
     """Create or complete a class and its course, which the user teaches. Return the ID of the course.
 
     Nobody is removed from an existing class, so the same function gives a class another subject.
+    The user also becomes its class teacher, unless it has one.
 
     Args:
         subject: May be empty, for a teacher who teaches the class everything.
@@ -207,7 +209,26 @@ async def set_up_class(
     course_id = await _find_or_create_course(session, course_title, linked)
     if course_id not in linked:
         await commit(session, await link_cohort(session, course=course_id, cohort=cohort_id))
+    if await find_tutor_group(session, cohort_id) is None:
+        await set_class_teachers(session, cohort=cohort_id, teachers=[session.person.number])
     return course_id
+
+
+async def keep_invitation_codes(session: Session) -> None:
+    """Let the school's students keep their invitations as their passphrases. Raises like `set_up_class`."""
+    await settle_outbox(session)
+    await session.refresh_settings()
+    sent = await people.edit_school(
+        session,
+        name=session.school,
+        zone=session.zone,
+        student_pins=session.student_pins,
+        safety_message=session.safety_message,
+        sort_by_surname=session.sort_by_surname,
+        keep_invitation_codes=True,
+    )
+    await commit(session, sent)
+    await session.refresh_settings()
 
 
 async def _find_class(session: Session, title: str) -> CohortRow | None:

@@ -23,7 +23,7 @@ from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.key_holders import list_staff_access
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.people.people import PersonRow, get_person_keys, list_people
 from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersClear,
     ClassTeachersSet,
@@ -109,10 +109,22 @@ async def rename_class_page(session: Session, *, cohort: int, title: str) -> Non
 
 
 async def is_records_keeper(session: Session) -> bool:
-    """Return whether the user is the records keeper."""
+    """Return whether the user is the records keeper, which a school's only member of staff always is.
+
+    This gives her no keys. She opens the classes that she teaches, or that were handed over to her.
+    """
     if session.person.role is Role.STUDENT:
         return False
-    return any(row.person == session.person.number for row in await session.query(get_records_keeper))
+    if any(row.person == session.person.number for row in await session.query(get_records_keeper)):
+        return True
+    if session.person.role is not Role.ADMINISTRATOR:  # Every school has one, so an instructor is not alone.
+        return False
+    return is_run_by_one_person(await session.query(list_people))
+
+
+def is_run_by_one_person(people: Sequence[PersonRow]) -> bool:
+    """Return whether a school with these accounts has only one active member of staff."""
+    return sum(row.active and row.role is not Role.STUDENT for row in people) == 1
 
 
 async def set_records_keeper(

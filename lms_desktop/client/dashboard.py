@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from lms_desktop.client.audit.retention import load_retention_reminder
+from lms_desktop.client.class_teachers import is_run_by_one_person
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
@@ -86,6 +87,7 @@ class InstructorOverview:
         attendance_courses: The courses in which the user can take attendance.
         has_students: Whether the user teaches a current course that has any.
         has_courses: Whether the user teaches a current course.
+        editable_courses: The current courses to which the user can add assignments.
     """
 
     to_grade: Sequence[GradingSummaryRow]
@@ -98,6 +100,7 @@ class InstructorOverview:
     attendance_courses: Sequence[CourseRow] = ()
     has_students: bool = False
     has_courses: bool = False
+    editable_courses: Sequence[CourseRow] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +136,11 @@ class AdministratorOverview:
     last_backup_ms: int | None = None
     is_only_staff: bool = False
     was_ever_restored: bool = False
+
+    @property
+    def is_small_school(self) -> bool:
+        """Whether the school has only one computer or only one member of staff."""
+        return self.machines == 1 or self.is_only_staff
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -183,6 +191,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         announcements=announcements,
         colours=_colours(courses),
         attendance_courses=classes,
+        editable_courses=[row for row in courses if row.is_staff and not (row.archived or row.is_class_page)],
         has_students=any(row.teaches and row.students and not row.archived for row in courses),
         has_courses=any(row.teaches and not (row.archived or row.is_class_page) for row in courses),
     )
@@ -202,8 +211,9 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         cluster.storage_notice,
     )
     backup = await get_backup_state(session)
-    # A single computer is backed up by hand, unless it has a nightly backup that can fail or fall behind.
-    expects_backups = len(cluster.members) > 1 or backup.folder or backup.failed_ms
+    is_only_staff = is_run_by_one_person(people)
+    # A small school is backed up by hand, unless it has a nightly backup that can fail or fall behind.
+    expects_backups = (len(cluster.members) > 1 and not is_only_staff) or backup.folder or backup.failed_ms
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
@@ -214,7 +224,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         backup_warning=format_backup_warning(backup) if expects_backups else "",
         last_backup_ms=backup.last.created_ms if backup.last else None,
         was_ever_restored=await had_disaster_recovery(session),
-        is_only_staff=sum(row.active and row.role != Role.STUDENT for row in people) == 1,
+        is_only_staff=is_only_staff,
         machine_warnings=tuple(filter(None, warnings)),
         retention_reminder=await load_retention_reminder(session),
         is_sole_administrator=administrators < 2,

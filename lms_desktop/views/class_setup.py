@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 
 from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.class_setup import ClassList, preview_class, set_up_class
+from lms_desktop.client.class_setup import ClassList, keep_invitation_codes, preview_class, set_up_class
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.names import clean_name
 from lms_desktop.client.people.people import InvitationResult, NewPerson, filter_never_signed_in
@@ -70,7 +72,10 @@ class ClassSetupPage(Page):
             row.setSpacing(16)
             row.setStretch(0, 1)
             row.setStretch(1, 1)
-        self._form = wrap_layout(vbox(*rows, hbox(self._summary, self._replace, create, stretch=0), gap=12))
+        keep_codes = self._build_keep_codes_field()
+        self._form = wrap_layout(
+            vbox(*rows, keep_codes, hbox(self._summary, self._replace, create, stretch=0), gap=12)
+        )
         self._form.setObjectName("class_setup.form")
         self._autosave = FormAutosave(
             self._form, context, "new", only=(self._title, self._subject, self._names)
@@ -84,6 +89,18 @@ class ClassSetupPage(Page):
         )
         self.set_content(ScrollPage(header, self._form, self._notice, None, gap=12, width=MAX_PAGE_WIDTH))
         QTimer.singleShot(0, self, self._title.setFocus)  # after the shell has focused the page
+
+    def _build_keep_codes_field(self) -> QWidget:
+        text = _("Students &keep their invitation as their passphrase")
+        self._keep_codes = check_box("class_setup.keep_codes", text)
+        risk = _(
+            "Anyone who prints or finds an invitation could then read that student's work and sign as them. "
+            "This applies to the whole school. Otherwise, each invitation works once."
+        )
+        field = wrap_layout(vbox(self._keep_codes, label(risk, "small", wrap=True), gap=4))
+        if self.session.keep_invitation_codes:
+            field.hide()
+        return field
 
     def _schedule_preview(self) -> None:
         self.tasks.start(self._preview(), key="preview")
@@ -135,15 +152,24 @@ class ClassSetupPage(Page):
     async def _create(self) -> None:
         """Run as a task that outlives this page, because it holds the invitation codes."""
         results: list[InvitationResult] = []
+        set_up = partial(
+            set_up_class,
+            self.session,
+            title=self._title.text(),
+            subject=self._subject.text(),
+            names=self._names.toPlainText(),
+            on_invited=results.append,
+            replace_invitations=self._replace.isChecked(),
+        )
         try:
-            course_id = await set_up_class(
-                self.session,
-                title=self._title.text(),
-                subject=self._subject.text(),
-                names=self._names.toPlainText(),
-                on_invited=results.append,
-                replace_invitations=self._replace.isChecked(),
-            )
+            if self._keep_codes.isChecked():
+                await keep_invitation_codes(self.session)
+            course_id = await set_up()
+        except asyncio.CancelledError:  # The user may have declined to enter their passphrase.
+            if isValid(self):
+                self._form.setEnabled(True)
+                self._notice.set_message("")
+            raise
         except Exception:
             self._show_invitations(results)
             if isValid(self):

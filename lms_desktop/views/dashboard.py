@@ -643,11 +643,11 @@ class AdministratorDashboard(TeachingDashboard):
             *self.build_grading_cards(teaching),
             *self.build_class_cards(teaching),
         ]
-        if overview.machines == 1:
+        if overview.is_small_school:
             top.append(self._build_backup_line(overview))
         else:
             cards.append(self._build_tiles(overview))
-        cards.append(self._build_actions())
+        cards.append(self._build_actions(teaching.editable_courses))
         if overview.is_only_staff and not teaching.has_students:
             top.insert(0, self._build_setup_card())
         self.show_cards(cards, top)
@@ -666,7 +666,7 @@ class AdministratorDashboard(TeachingDashboard):
         )
 
     def _build_backup_line(self, overview: api.AdministratorOverview) -> QWidget:
-        """Return the line that a school with one computer has instead of totals and advice."""
+        """Return the line that a small school has instead of totals and advice."""
         # Students never need these dialogs.
         from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
         from lms_desktop.views.machines.stick_backup import StickBackupDialog
@@ -676,7 +676,9 @@ class AdministratorDashboard(TeachingDashboard):
             dialog.finished.connect(lambda _result: self.refresh())
             dialog.open()
 
-        if overview.last_backup_ms is None and overview.was_ever_restored:
+        if overview.machines > 1:
+            text = _describe_computers(overview, self.zone)
+        elif overview.last_backup_ms is None and overview.was_ever_restored:
             text = _("Everything is on this computer, with no backup since the school was restored.")
         elif overview.last_backup_ms is None:
             text = _("Everything is on this computer, with no backup yet.")
@@ -702,7 +704,7 @@ class AdministratorDashboard(TeachingDashboard):
             filter(None, (self._space_warning, *overview.machine_warnings, _rejected_joins_text(overview)))
         )
         machines = "\n".join(filter(None, (warnings, _storage_advice(overview))))
-        needs_deputy = overview.is_sole_administrator and overview.machines > 1
+        needs_deputy = overview.is_sole_administrator and not overview.is_small_school
         people = "\n".join(filter(None, (overview.retention_reminder, advice if needs_deputy else "")))
         notices = (
             (overview.backup_warning, "warning", _("&Backups"), Route("backup", 0, _("Backups"))),
@@ -756,8 +758,19 @@ class AdministratorDashboard(TeachingDashboard):
             tile_layout.addWidget(tile)
         return wrap_layout(tile_layout)
 
-    def _build_actions(self) -> QWidget:
+    def _build_actions(self, courses: Sequence[CourseRow]) -> QWidget:
+        new_assignments = [
+            (
+                f"new_assignment.{row.course}",
+                _("New assignment"),
+                row.content.title,
+                "plus",
+                Route("new_assignment", row.course, row.content.title),
+            )
+            for row in courses[:SHORT_LIST_ROWS]
+        ]
         actions = (
+            *new_assignments,
             (
                 "add_people",
                 _("Add people"),
@@ -790,6 +803,15 @@ class AdministratorDashboard(TeachingDashboard):
         )
 
 
+def _describe_computers(overview: api.AdministratorOverview, zone: str) -> str:
+    if overview.last_backup_ms is None:
+        text = _("Computers online: {online} of {total}. There is no current backup.")
+        return text.format(online=overview.machines_online, total=overview.machines)
+    age = format_time_ago(overview.last_backup_ms, zone, now_ms())
+    text = _("Computers online: {online} of {total}. Last backup: {age}.")
+    return text.format(online=overview.machines_online, total=overview.machines, age=age)
+
+
 def _rejected_joins_text(overview: api.AdministratorOverview) -> str:
     count = overview.rejected_joins
     text = ngettext(
@@ -807,4 +829,4 @@ def _storage_advice(overview: api.AdministratorOverview) -> str:
         "You have {n} storage computers. Use at least three so that the school keeps running if one fails.",
         count,
     )
-    return text.format(n=count) if overview.machines > 1 and count < SAFE_STORAGE_NODES else ""
+    return text.format(n=count) if not overview.is_small_school and count < SAFE_STORAGE_NODES else ""

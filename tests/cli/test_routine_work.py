@@ -457,13 +457,14 @@ def test_starting_a_year_twice_starts_one_year_and_rosters_fill_it(shell: Shell)
     admin = shell.room.admin
     asyncio.run(reach_last_day(shell.room))
     year = asyncio.run(preview_rollover(admin)).year.name
-    preview = shell.run_without_writes(f"year start {year} --dry-run")
+    preview = shell.run_without_writes(f"year start {year} --levels 7,8 --dry-run")
     assert preview["classes"] == {"7A": "8A", "8A": None}
     assert preview["leavers"] == ["yusuf"]
     assert "limit is 0" in str(
-        shell.run_without_writes(f"year start {year} --finish", status=ExitStatus.BAD_INPUT)
+        shell.run_without_writes(f"year start {year} --levels 7,8 --finish", status=ExitStatus.BAD_INPUT)
     )
-    shell.run(f"year start {year}")
+    shell.run_without_writes(f"year start {year}", status=ExitStatus.BAD_INPUT)
+    shell.run(f"year start {year} --levels 7,8")
     Path("roster.csv").write_text(HEADER + "mia,Mia Larsen,student,7A\n")
     # Without her class in the file, Mia could be a newcomer who has the name of a leaver.
     shell.run(f"{IMPORT} --year {year}", status=ExitStatus.INCOMPLETE)

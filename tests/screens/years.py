@@ -1,6 +1,7 @@
 """Screenshots of the page with which an administrator starts the next year."""
 
-from PySide6.QtWidgets import QTabWidget
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QLineEdit, QTabWidget
 
 from lms_desktop.client.waits import WaitingChange
 from lms_desktop.views.recovery.unsent_work import UnsentWorkDialog
@@ -18,6 +19,9 @@ async def year_screens(camera: Camera, window: AppWindow) -> None:
     context.navigate(Route("next_year"))
     await wait_for_render(window)
     (tabs,) = window.findChildren(QTabWidget, "next_year.tabs")
+    (levels,) = window.findChildren(QLineEdit, "next_year.levels")
+    levels.clear()
+    QTest.keyClicks(levels, "10, 11, 12")
     for index in range(tabs.count()):
         tabs.setCurrentIndex(index)
         await wait_for_layout()

@@ -1,6 +1,7 @@
 """One teacher with one computer: from the first launch to an assignment, and an interrupted set-up."""
 
 import asyncio
+import dataclasses
 from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
@@ -13,9 +14,11 @@ from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.views.widgets.common import Banner
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
+from tests.views.navigation import sign_out
 from tests.views.runner import Runner
 
 NAMES = [
@@ -103,10 +106,38 @@ def test_from_the_first_launch_to_an_assignment_for_thirty(teacher: CountingActo
     teacher.press("stick_backup.cancel")
     teacher.press("dashboard.add_computer")
     teacher.press("provisioning.cancel")
-    teacher.press("dashboard.attendance", settle=True)
+    session = teacher.window.session
+    assert [row.name for row in teacher.run(session.query(list_class_teachers))] == ["Grace Wanjiru"]
+    (course_id,) = (row.course for row in teacher.run(list_courses(session)) if not row.is_class_page)
+    teacher.find(f"dashboard.new_assignment.{course_id}")
+    overview = teacher.run(dashboard.load_administrator_overview(session))
+    teacher.page.show_overview(dataclasses.replace(overview, machines=2), ())
+    teacher.find("dashboard.back_up")
+    assert "only administrator" not in teacher.visible_text(teacher.page)
+    teacher.choose_menu_item("dashboard.attendance", f"dashboard.attendance.{course_id}")
+    teacher.settle()
+
+    assert "Backups" not in teacher.visible_text(teacher.window.shell.sidebar)
+    teacher.press("nav.school")
+    teacher.press("nav.transcripts", settle=True)
+    teacher.press("nav.audit", settle=True)
+    teacher.page.save_to(tmp_path / "audit.csv")
+    teacher.settle()
+    sign_out(teacher, reminder="audit.csv")
 
 
-@pytest.mark.parametrize("step", ["save_cohort", "create_course", "link_cohort"])
+def test_lasting_invitations_can_be_chosen_before_they_are_printed(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("dashboard.teach")
+    ines.type("class_setup.title", "6A")
+    ines.find("class_setup.names").insertPlainText(NAMES[0])
+    ines.press("class_setup.keep_codes")
+    ines.press("class_setup.create", settle=False)
+    ines.reauthenticate()
+    assert [row.is_kept for row in ines.find("invitations.table").rows.rows] == [True]
+
+
+@pytest.mark.parametrize("step", ["save_cohort", "create_course", "link_cohort", "set_class_teachers"])
 def test_set_up_is_finished_after_the_app_was_closed(open_app, monkeypatch, step: str) -> None:
     reached = asyncio.Event()
 
@@ -139,7 +170,8 @@ def test_set_up_is_finished_after_the_app_was_closed(open_app, monkeypatch, step
     assert not any(result.invitations for result in repeated), "printed invitations must keep working"
     assert [row.name for row in ines.run(list_accounts(session)) if row.name in NAMES] == NAMES[:2]
     assert [len(row.members) for row in ines.run(load_cohorts(session)) if row.title.upper() == "6A"] == [2]
-    assert [row.students for row in ines.run(list_courses(session)) if row.is_staff] == [2]
+    taught = [row for row in ines.run(list_courses(session)) if row.is_staff]
+    assert sorted((row.is_class_page, row.students) for row in taught) == [(False, 2), (True, 2)]
 
 
 def test_a_single_computer_still_reports_a_failed_backup(open_app, monkeypatch) -> None:

@@ -134,6 +134,17 @@ class CopyPreview:
         items = [*self.contents, *(assignment.item for assignment in self.assignments)]
         return sum(item.is_draft for item in items)
 
+    def as_drafts(self) -> "CopyPreview":
+        """Return the same copy, in which nothing is published or scheduled."""
+
+        def as_draft(item: ItemCopy) -> ItemCopy:
+            return dataclasses.replace(item, is_draft=True, publish_at=None)
+
+        assignments = tuple(dataclasses.replace(each, item=as_draft(each.item)) for each in self.assignments)
+        return dataclasses.replace(
+            self, contents=tuple(map(as_draft, self.contents)), assignments=assignments
+        )
+
 
 async def preview_copy(
     session: Session,

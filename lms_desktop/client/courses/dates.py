@@ -3,7 +3,8 @@
 Times are Unix time in ms. Shifts follow the wall clock, so they keep the time of day across daylight saving.
 """
 
-from datetime import timedelta
+from collections.abc import Sequence
+from datetime import datetime, timedelta
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -11,7 +12,8 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered, load_zone, to_local
+from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered, from_local, load_zone, to_local
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 Dated = TypeVar("Dated", Assignment, QuizDraft)
@@ -71,3 +73,17 @@ def wall_clock_offset(start: int, end: int, zone: str) -> timedelta:
 def _shift(time: int, offset: timedelta, zone: str) -> int:
     wall_time = to_local(time, zone).replace(tzinfo=None) + offset
     return int(wall_time.replace(tzinfo=load_zone(zone)).timestamp()) * 1000
+
+
+def suggest_due_date(now_ms: int, zone: str, terms: Sequence[SchoolTerm] = ()) -> int:
+    """Return 17:00 in a week, or on the current term's last day if that is sooner, as Unix ms.
+
+    Once that time has passed, new work is taken to be for after the term.
+    """
+    today = to_local(now_ms, zone).date()
+    days = [
+        today + timedelta(days=7),
+        *(term.last_day for term in terms if term.first_day <= today <= term.last_day),
+    ]
+    times = (from_local(datetime(day.year, day.month, day.day, 17), zone) for day in days)
+    return min(due for due in times if due > now_ms)

@@ -1,4 +1,4 @@
-"""Saved files that contain secrets: the recovery kit, invitations and provisioning files.
+"""Saved files that contain secrets: the recovery kit, invitations, provisioning files and students' data.
 
 Where a school shares one desktop account, the next person can open whatever the last one saved. The app
 therefore lists these files in the OS user's folder, and offers to delete them at sign-out. It never deletes
@@ -12,44 +12,60 @@ import logging
 import os
 import threading
 from pathlib import Path
-from typing import Final
+from typing import Annotated, Final
+
+from msgspec import Meta
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.wire import Record, WireError, decode, encode
 
-MAX_FILES: Final = 100
+MAX_FILES: Final = 5000
 _LIST_NAME: Final = "saved-files"
 _list_lock = threading.Lock()
 logger = logging.getLogger(__name__)
 
 
 class SecretFile(Record):
-    """A saved file. `location` is its absolute path in the file system's encoding."""
+    """A saved file. `location` is its absolute path in the file system's encoding.
+
+    `folder` is likewise the folder of an export with many files, or empty.
+    """
 
     location: bytes
     sha256: bytes
+    folder: bytes = b""
 
     @property
     def path(self) -> Path:
         return Path(os.fsdecode(self.location))
 
+    @property
+    def listed_path(self) -> Path:
+        """The file or folder under which the user sees it."""
+        return Path(os.fsdecode(self.folder or self.location))
+
 
 class _SecretFileList(Record):
-    files: tuple[SecretFile, ...]
+    files: Annotated[tuple[SecretFile, ...], Meta(max_length=MAX_FILES)]
 
 
-def remember_secret_file(user_data: Path, path: Path) -> None:
-    """Record a file that has just been saved. Only the latest `MAX_FILES` are remembered. Blocking.
+def remember_secret_file(user_data: Path, *paths: Path, folder: Path | None = None) -> None:
+    """Record files that have just been saved. At most `MAX_FILES` are remembered. Blocking.
 
-    A failure is only logged, because the file itself was saved and its user was told to delete it.
+    A failure is only logged, because the files themselves were saved.
+
+    Args:
+        paths: Files, or newly created folders, each of which stands for all of its files.
+        folder: The folder under which to list the files together.
     """
     try:
-        saved = SecretFile(os.fsencode(path.absolute()), _hash_file(path))
+        saved = {file.location: file for path in paths for file in _describe(path, folder)}
         with _list_lock:
-            others = [file for file in _read_list(user_data) if file.location != saved.location]
-            files = (*others, saved)[-MAX_FILES:]
+            others = [file for file in _read_list(user_data) if file.location not in saved]
+            # Single files are forgotten last, so that a large download cannot displace the recovery kit.
+            files = tuple(sorted((*others, *saved.values()), key=lambda file: not file.folder)[-MAX_FILES:])
             user_data.mkdir(parents=True, exist_ok=True)
             filesystem.write_atomically(user_data / _LIST_NAME, encode(_SecretFileList(files)))
     except OSError as error:
@@ -80,9 +96,17 @@ def delete_secret_file(file: SecretFile) -> None:
         ) from error
 
 
+def _describe(path: Path, folder: Path | None) -> list[SecretFile]:
+    if path.is_dir():
+        return [file for child in path.iterdir() for file in _describe(child, folder or path)]
+    listed_under = os.fsencode(folder.absolute()) if folder else b""
+    return [SecretFile(os.fsencode(path.absolute()), _hash_file(path), listed_under)]
+
+
 def _read_list(user_data: Path) -> tuple[SecretFile, ...]:
     try:
-        return decode(_SecretFileList, filesystem.read(user_data / _LIST_NAME)).files
+        raw = filesystem.read(user_data / _LIST_NAME)
+        return decode(_SecretFileList, raw, limit=len(raw)).files
     except FileNotFoundError:
         return ()
     except (OSError, WireError) as error:

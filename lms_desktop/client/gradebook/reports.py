@@ -8,6 +8,7 @@ from pathlib import Path
 
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import render_grade_report, write_file
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
@@ -89,6 +90,7 @@ async def save_reports(
         if not (line.unreadable or list_false_zeros(book, line)):
             pdf = await create_report(session, book, line)
             paths.append(await asyncio.to_thread(write_file, folder / report_name(line, book.period), pdf))
+            await remember_export(session, paths[-1], folder=folder)
         on_progress(done)
     return paths
 

@@ -21,6 +21,7 @@ from pathlib import Path
 
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.errors import CannotDecryptError, FileWriteError, NodeRequestError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.csv_export import (
     Cell,
@@ -125,33 +126,35 @@ async def download_submissions(
     grading_list = await load_grading_list(session, assignment=assignment)
     target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
     jobs, failed = await _plan_downloads(session, grading_list, target)
-    written = skipped = modified = 0
+    written: list[Path] = []
+    skipped = modified = 0
     done = len(failed)
     total = len(jobs) + len(failed)
 
     async def download(job: _DownloadJob) -> None:
-        nonlocal written, skipped, modified, done
+        nonlocal skipped, modified, done
         try:
-            counts = await _download_files(job)
-            written, skipped, modified = written + counts[0], skipped + counts[1], modified + counts[2]
+            existing, edited = await _download_files(job, written.append)
+            skipped += existing
+            modified += edited
         except (CannotDecryptError, NodeRequestError) as error:
             failed[job.student.student] = str(error)
         done += 1
         if on_progress is not None:
             on_progress(DownloadProgress(done, total, job.student.name))
 
-    await run_concurrently(jobs, download, limit=MAX_CONCURRENT_DOWNLOADS)
-    await save_csv(
-        target / INDEX_FILE,
-        _HEADINGS,
-        await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone),
-    )
+    try:
+        await run_concurrently(jobs, download, limit=MAX_CONCURRENT_DOWNLOADS)
+        rows = await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone)
+        await save_csv(target / INDEX_FILE, _HEADINGS, rows)
+    finally:  # The folder may also hold the user's annotated files, which must not be offered for deletion.
+        await remember_export(session, *written, target / INDEX_FILE, folder=target)
     missing = sum(
         student.current_submission is None and student.expects_work for student in grading_list.rows
     )
     names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
-    return DownloadResult(target, written, skipped, modified, missing, failures)
+    return DownloadResult(target, len(written), skipped, modified, missing, failures)
 
 
 async def load_surnames(session: Session) -> dict[int, str]:
@@ -254,9 +257,9 @@ async def _plan_downloads(
     return jobs, failed
 
 
-async def _download_files(job: _DownloadJob) -> tuple[int, int, int]:
-    """Write a student's missing files, and return the (written, skipped, modified) counts."""
-    written = skipped = modified = 0
+async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None]) -> tuple[int, int]:
+    """Write a student's missing files, and return the (skipped, modified) counts."""
+    skipped = modified = 0
     resumed = await asyncio.to_thread(job.folder.exists)
     for file, relative_path in zip(job.submission.files, job.paths, strict=True):
         path = job.folder / relative_path
@@ -267,8 +270,8 @@ async def _download_files(job: _DownloadJob) -> tuple[int, int, int]:
             modified += 1
         else:
             await save_file(job.submission, file, job.folder.parent, f"{job.folder.name}/{relative_path}")
-            written += 1
-    return written, skipped, modified
+            on_written(path)
+    return skipped, modified
 
 
 def _is_downloaded(path: Path, file: FileEntry) -> bool:

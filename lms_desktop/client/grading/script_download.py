@@ -12,6 +12,7 @@ from pathlib import Path
 
 from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import CannotDecryptError, NodeUnreachableError, SignedOutError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.download import create_unique_folder, save_bytes
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.grading.bulk_download import DownloadProgress, DownloadResult, load_surnames
@@ -55,6 +56,7 @@ async def download_scripts(
             failed.append((row.name, str(error)))
         else:
             await finish_in_thread(save_bytes, target, name, pdf)
+            await remember_export(session, target / name, folder=target)
         on_progress(DownloadProgress(done, len(rows), row.name))
     missing = sum(not (row.has_script or row.exempt) for row in grading_list.rows)
     return DownloadResult(target, len(rows) - len(failed), 0, 0, missing, tuple(failed))

@@ -14,6 +14,7 @@ from lms_desktop.client.audit import rejections
 from lms_desktop.client.audit.rejected_text import load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice
 from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError, SignedOutError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, summarize_names
@@ -312,7 +313,7 @@ def _describe_notice(notice: RejectionNotice) -> UnsentItem:
 
 
 async def save_copies(
-    items: Sequence[UnsentItem], folder: Path, describe: Callable[[UnsentItem], str]
+    session: Session, items: Sequence[UnsentItem], folder: Path, describe: Callable[[UnsentItem], str]
 ) -> None:
     """Save each submission's files in a new subfolder, and what `describe` says of other items as text.
 
@@ -325,11 +326,12 @@ async def save_copies(
             if item.is_locked:
                 raise CannotDecryptError(_("Enter the passphrase that you had at the time."))
             if item.open_files is not None:
-                await save_all(await item.open_files(), folder / portable_name(item.what))
+                path = await save_all(await item.open_files(), folder / portable_name(item.what))
             else:
                 path = folder / portable_name(item.what, suffix=".txt", max_bytes=100)
                 path = await asyncio.to_thread(working_copies.unique_path, path)
                 await asyncio.to_thread(write_file, path, describe(item).encode())
+            await remember_export(session, path)
         except ClientError as error:
             errors.setdefault(item.what, error)
     if errors:

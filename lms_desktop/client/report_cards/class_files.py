@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.csv_export import encode_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import write_file
@@ -103,4 +104,7 @@ async def save_class_files(session: Session, signed: SignedCards, folder: Path) 
         portable_name(_("All cards (print single-sided)"), suffix=".pdf"): await merge_cards(session, signed),
         portable_name(_("Table of marks"), suffix=".csv"): table,
     }
-    return [await asyncio.to_thread(write_file, folder / name, data) for name, data in files.items()]
+    for name, data in files.items():
+        await asyncio.to_thread(write_file, folder / name, data)
+        await remember_export(session, folder / name, folder=folder)
+    return [folder / name for name in files]

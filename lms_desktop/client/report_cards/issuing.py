@@ -210,7 +210,7 @@ class TermSheet:
         if line.tutee.candidates > 1:
             return _("They are in several classes that have a class teacher. Ask an administrator.")
         if not line.tutee.tutor_group:
-            return _("They have no class teacher for this term. Ask an administrator to check their class.")
+            return _("They have no class teacher for this term. An administrator can choose one.")
         if line.figures is None:
             return _("Some of this student's grades cannot be opened.")
         for work in line.unresolved:

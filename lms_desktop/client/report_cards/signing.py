@@ -18,6 +18,7 @@ from lms_desktop.client.errors import (
     InvalidInputError,
     SchoolOfflineError,
 )
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
@@ -162,6 +163,7 @@ async def save_cards(session: Session, signed: SignedCards, folder: Path) -> lis
     for line, record in signed.cards:
         path = folder / card_file_name(record.content, line.tutee.username)
         paths.append(await asyncio.to_thread(write_file, path, await read_blob(session, record.content.blob)))
+        await remember_export(session, path, folder=folder)
     return paths
 
 

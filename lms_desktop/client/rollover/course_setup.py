@@ -1,6 +1,7 @@
 """A teacher's part of a rollover: rotate the keys of her new courses, and copy last year's content.
 
 Anyone can copy what was published. Question banks, drafts and hidden tests need the old course's key.
+Everything arrives as a draft, because an assignment or a page may be a test.
 
 **An automatic copy never adds a reader.** The office chose the new course's staff, and could have included
 itself in order to read the exam questions. Private content is therefore copied without asking only if
@@ -192,7 +193,7 @@ async def _copy(
     plan = await preview_copy(session, course=row.source, year=year_id, published_only=not includes_private)
     failures = await fill_course(
         session,
-        plan,
+        plan.as_drafts(),
         row.course,
         has_published=row.stage is CopyStage.PUBLISHED,
         on_progress=lambda done, total: on_progress(row.title, done, total),

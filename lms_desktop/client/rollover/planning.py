@@ -1,6 +1,6 @@
 """Plan a rollover: which class becomes which, who repeats or leaves, and who teaches which course.
 
-Each decision comes from the first of these that has one: the user's choices, the ledger, or a suggestion. A
+Each decision comes from the first of these that has one: the user's choices, the ledger, or last year's. A
 plan that is made without choices therefore continues an earlier rollover, and never undoes it.
 
 The new year's classes are identified by title, because they may not exist yet.
@@ -26,7 +26,6 @@ from lms_desktop.school.years import SchoolYear
 LEAVES: Final = ""
 """The target of a class whose students leave the school."""
 _TITLES_SHOWN = 6
-_LEVEL = re.compile(r"(?<!\d)\d{1,2}(?!\d)")
 
 
 class Progression(Enum):
@@ -47,6 +46,7 @@ class RolloverChoices:
         teachers: By the ID of an old course or class. A course without teachers is left out.
         calendar: The new year and its terms.
         finish: Whether to finish the old year too. None does so from its last day.
+        levels: The school's levels, youngest first. They decide the moves that `classes` does not.
     """
 
     classes: Mapping[int, str] = field(default_factory=dict)
@@ -54,6 +54,7 @@ class RolloverChoices:
     teachers: Mapping[int, tuple[int, ...]] = field(default_factory=dict)
     calendar: tuple[SchoolYear, Sequence[SchoolTerm]] | None = None
     finish: bool | None = None
+    levels: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +95,7 @@ class RolloverState:
     Attributes:
         accounts: By person ID, in name order.
         moves: The stored `RolloverChoices.classes`.
+        previous_moves: What each class became a year earlier, by its case-folded title.
         staffing: The stored `RolloverChoices.teachers`.
         promoted: The IDs of the students whom an earlier run has handled.
         successors: The IDs of the new year's courses, by the IDs of those that they succeed.
@@ -107,6 +109,7 @@ class RolloverState:
     accounts: Mapping[int, AccountRow]
     courses: Sequence[CourseRow]
     moves: Mapping[int, str]
+    previous_moves: Mapping[str, str]
     staffing: Mapping[int, tuple[int, ...]]
     promoted: Collection[int]
     successors: Mapping[int, int]
@@ -139,12 +142,23 @@ class StaffingStatus(Enum):
 
 @dataclass(frozen=True, slots=True)
 class PlannedClass:
-    """An old class and the title that it `becomes`. `teachers` take the new class with the old title."""
+    """An old class and the title that it `becomes`. `teachers` take the new class with the old title.
+
+    Unless `is_decided`, nobody has said where its students go, and the plan cannot be applied.
+    """
 
     old: CohortRow
     becomes: str
     teachers: tuple[int, ...]
     status: StaffingStatus
+    is_decided: bool
+
+    @property
+    def destination(self) -> str:
+        """Where its students go, for display."""
+        if not self.is_decided:
+            return _("Not chosen yet")
+        return self.becomes or _("They leave the school")
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,7 +203,29 @@ class RolloverPlan:
     @property
     def leavers(self) -> list[AccountRow]:
         """The active students who had a class, and have none in the new year."""
-        return [student.account for student in self.students if not student.new]
+        return [student.account for student in self.students if student.account.active and not student.new]
+
+    @property
+    def returners(self) -> list[AccountRow]:
+        """The deactivated leavers whose class turns out to stay at the school."""
+        return [student.account for student in self.students if student.new and not student.account.active]
+
+    @property
+    def undecided(self) -> list[str]:
+        """The titles of the classes whose move has not been chosen."""
+        return [each.old.title for each in self.classes if not each.is_decided]
+
+    @property
+    def notable_moves(self) -> list[str]:
+        """Messages that name the classes which leave or do not move up, and the students who return."""
+        leaving = [each.old.title for each in self.classes if each.becomes == LEAVES]
+        staying = [each.old.title for each in self.classes if each.becomes == each.old.title]
+        messages = (
+            (_("Classes that leave the school: {names}."), leaving),
+            (_("Classes that keep their students: {names}."), staying),
+            (_("Accounts that will be reactivated: {names}."), [row.name for row in self.returners]),
+        )
+        return [text.format(names=", ".join(names)) for text, names in messages if names]
 
     @property
     def unstaffed(self) -> list[str]:
@@ -236,6 +272,8 @@ class RolloverPlan:
 
     @property
     def summary(self) -> str:
+        if self.undecided:
+            return _("Enter the order of your school's levels on the Classes tab.")
         progressions = [student.progression for student in self.students]
         counts = _("Moving up: {up}. Repeating: {repeat}. Leaving: {leave}. New courses: {courses}.").format(
             up=progressions.count(Progression.MOVES_UP),
@@ -250,22 +288,34 @@ class RolloverPlan:
         return f"{counts} {text.format(titles=summarize_names(titles, shown=_TITLES_SHOWN))}"
 
 
-def suggest_targets(titles: Collection[str]) -> dict[str, str]:
-    """Suggest what each class becomes, for the user to check.
+def parse_levels(text: str) -> tuple[str, ...]:
+    """Split a list of levels at its commas or semicolons, and drop blank and repeated ones."""
+    levels = [" ".join(part.split()) for part in re.split("[,;،，、]", text)]
+    return tuple({level.casefold(): level for level in levels if level}.values())
 
-    A title's first small number is taken as its level, so 7A becomes 8A, and the highest of several levels
-    leaves. A class without a number, such as a choir, keeps its title.
+
+def find_target(title: str, levels: Sequence[str]) -> str | None:
+    """Return a class's title with its level replaced by the next one.
+
+    If the title names several levels, the first counts, so that 1-2 becomes 2-2.
+
+    Returns:
+        `LEAVES` for the last level, or None if the title names no level.
     """
-    levels = {title: match for title in titles if (match := _LEVEL.search(title))}
-    numbers = {int(match[0]) for match in levels.values()}
-    targets = {title: title for title in titles}
-    for title, match in levels.items():
-        level = int(match[0])
-        zero = ord(match[0][0]) - int(match[0][0])  # of the title's own script
-        digits = "".join(chr(zero + int(digit)) for digit in str(level + 1).zfill(len(match[0])))
-        is_highest = len(numbers) > 1 and level == max(numbers)
-        targets[title] = LEAVES if is_highest else title[: match.start()] + digits + title[match.end() :]
-    return targets
+    matches = {index: match for index, level in enumerate(levels) if (match := _find_level(title, level))}
+    if not matches:
+        return None
+    index = min(matches, key=lambda each: (matches[each].start(), -matches[each].end()))
+    if index == len(levels) - 1:
+        return LEAVES
+    start, end = matches[index].span()
+    return title[:start] + levels[index + 1] + title[end:]
+
+
+def _find_level(title: str, level: str) -> re.Match[str] | None:
+    """Find a level that is not part of a longer number or word: 1 is not in 10A, nor X in IX."""
+    before, after = (r"\d" if edge.isdigit() else r"[^\W\d_]" for edge in (level[0], level[-1]))
+    return re.search(f"(?<!{before}){re.escape(level)}(?!{after})", title, re.IGNORECASE)
 
 
 def can_teach(account: AccountRow) -> bool:
@@ -296,19 +346,31 @@ def plan_rollover(state: RolloverState, choices: RolloverChoices) -> RolloverPla
 
 
 def _plan_classes(state: RolloverState, choices: RolloverChoices) -> list[PlannedClass]:
-    suggested = suggest_targets([row.title for row in state.old.cohorts])
     existing = {row.title.casefold(): state.new.class_teachers(row.cohort) for row in state.new.cohorts}
     classes = []
     for row in state.old.cohorts:
-        becomes = choices.classes.get(row.cohort, state.moves.get(row.cohort, suggested[row.title]))
+        target = _choose_target(state, choices, row)
+        becomes = row.title if target is None else " ".join(target.split())
         teachers = existing.get(row.title.casefold(), ())
         status = StaffingStatus.EXISTS
         if not teachers:
             teachers, status = _choose_teachers(
                 state, choices, row.cohort, state.old.class_teachers(row.cohort)
             )
-        classes.append(PlannedClass(row, " ".join(becomes.split()), teachers, status))
+        classes.append(PlannedClass(row, becomes, teachers, status, is_decided=target is not None))
     return classes
+
+
+def _choose_target(state: RolloverState, choices: RolloverChoices, row: CohortRow) -> str | None:
+    candidates = (
+        choices.classes.get(row.cohort),
+        find_target(row.title, choices.levels),
+        state.moves.get(row.cohort),
+        state.previous_moves.get(row.title.casefold()),
+    )
+    # A class that is in none of the levels, such as a choir, keeps its students.
+    has_levels = any(find_target(each.title, choices.levels) is not None for each in state.old.cohorts)
+    return next((target for target in candidates if target is not None), row.title if has_levels else None)
 
 
 def _choose_teachers(
@@ -335,11 +397,14 @@ def _plan_students(
     students = []
     for person, account in state.accounts.items():
         old = old_classes[person]
-        if not (old and account.active and account.role is Role.STUDENT):
+        if not (old and account.role is Role.STUDENT):
             continue
         current = set(new_classes[person])
         is_promoted = person in state.promoted
         follows_class = is_promoted and current == _move_up(old, stored_targets)
+        left_by_mistake = follows_class and not current and bool(_move_up(old, targets))
+        if not (account.active or left_by_mistake):
+            continue
         choice = choices.students.get(person)
         if choice is Progression.LEAVES:
             new = set()

@@ -91,6 +91,7 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         accounts={row.person: row for row in await list_accounts(session)},
         courses=await list_courses(session, archived=True),
         moves={move.source: titles[move.target] for move in moves if move.target in titles},
+        previous_moves=await _load_previous_moves(session, old),
         staffing={row.source: row.teachers for row in staffing},
         promoted={row.student for row in await session.query(promotions.list_promotions, new.year.id)},
         successors={row.source: row.course for row in successors if row.course in new.teaching},
@@ -98,6 +99,20 @@ async def load_rollover(session: Session, year_id: int = 0) -> RolloverState:
         unreleased={row.course: row.drafts for row in await session.query(promotions.list_unreleased_counts)},
         unissued=[(term, await count_unissued(session, term)) for term in reversed(open_terms)],
     )
+
+
+async def _load_previous_moves(session: Session, old: YearState) -> dict[str, str]:
+    """Return the moves with which the old year began, by the case-folded titles of their sources."""
+    earlier = [year for year in await years_api.load_years(session) if year.first < old.year.first]
+    if not earlier:
+        return {}
+    sources = {row.cohort: row.title for row in await session.query(list_year_cohorts, earlier[-1].id)}
+    targets = {0: LEAVES} | {row.cohort: row.title for row in old.cohorts}
+    return {
+        sources[move.source].casefold(): targets[move.target]
+        for move in await session.query(promotions.list_class_moves, old.year.id)
+        if move.source in sources and move.target in targets
+    }
 
 
 async def _load_both_years(session: Session, year_id: int, today: date) -> tuple[YearState, YearState]:
@@ -150,7 +165,7 @@ async def preview_rollover(
 
 
 async def check_rollover(session: Session, plan: RolloverPlan) -> None:
-    """Raise `InvalidInputError` if a plan's dates or class titles are invalid. Nothing is written.
+    """Raise `InvalidInputError` if a plan's dates or moves are invalid or missing. Nothing is written.
 
     It also refuses to replace courses that a disaster recovery lost, which would strand the work in them.
     """
@@ -174,6 +189,15 @@ async def check_rollover(session: Session, plan: RolloverPlan) -> None:
         raise InvalidInputError(message.format(year=old.year.name))
     for title in _needed_titles(plan):
         encode_command(CohortCreate(title, ()))
+    _require_moves(plan)
+
+
+def _require_moves(plan: RolloverPlan) -> None:
+    if plan.undecided:
+        raise InvalidInputError(
+            _("Choose where these classes move to: {titles}.").format(titles=", ".join(plan.undecided)),
+            hint=_("Enter the order of your school's levels, youngest first."),
+        )
 
 
 async def start_next_year(
@@ -200,16 +224,27 @@ async def start_next_year(
     loaded: list[SchoolYear | SchoolTerm] = [new.year, *new.terms] if new.is_saved else []
     await years_api.save_calendar(session, [plan.year], plan.terms, loaded=loaded)
 
+    # This precedes the new moves, because only the stored ones tell who left by mistake.
+    problems = await _run_steps(session, list(_returning_steps(session, plan)), on_progress)
+
     # A roster or a colleague may have done some of the work since the preview.
     confirmed = plan
     plan = await preview_rollover(session, plan.choices, year_id=old.year.id)
+    _require_moves(plan)
     class_ids = await _create_classes(session, plan)
     for command in _split(_decisions(plan, class_ids)):
         await commit(session, await session.send(command, label=_("Start next year")))
     steps = list(_creation_steps(session, plan, class_ids))
     if confirmed.finishes:
         steps += _finishing_steps(session, plan, {account.person for account in confirmed.leavers})
-    problems = plan.unstaffed
+    return problems + plan.unstaffed + await _run_steps(session, steps, on_progress)
+
+
+async def _run_steps(
+    session: Session, steps: Sequence[_Step], on_progress: Callable[[int, int], None]
+) -> list[str]:
+    """Make each write in turn, and return a message for each that was rejected."""
+    problems = []
     for done, (name, write) in enumerate(steps):
         on_progress(done, len(steps))
         try:
@@ -246,7 +281,7 @@ def _decisions(plan: RolloverPlan, class_ids: Mapping[str, int]) -> RolloverSave
     students = [
         StudentClasses(each.account.person, tuple(class_ids[title.casefold()] for title in each.new))
         for each in plan.students
-        if not each.is_saved
+        if each.account.active and not each.is_saved
     ]
     students.sort(key=lambda each: each.student not in plan.choices.students)
     staffing = [
@@ -295,6 +330,11 @@ async def _create_course(
     await provision_course(
         session, course.old.content, course.teachers, year=year_id, source=course.old.course, cohorts=cohorts
     )
+
+
+def _returning_steps(session: Session, plan: RolloverPlan) -> Iterator[_Step]:
+    for account in plan.returners:
+        yield account.name, partial(set_active, session, person=account.person, active=True)
 
 
 def _finishing_steps(session: Session, plan: RolloverPlan, confirmed_leavers: set[int]) -> Iterator[_Step]:

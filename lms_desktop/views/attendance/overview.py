@@ -26,6 +26,7 @@ from lms_desktop.client.attendance.register import (
     school_today,
 )
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.client.people.namesakes import distinct_names
@@ -248,4 +249,5 @@ class AttendancePage(Page):
 
     async def _write_export(self, path: Path) -> None:
         saved = await export_attendance(self._register, path)
+        await remember_export(self.session, path)
         self.messages.success(_("Exported {name}").format(name=saved.name))

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QLineEdit
 from shiboken6 import isValid
 
 from lms_desktop.client.audit import audit as api
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.formatting import format_datetime, format_exact_time, now_ms
 from lms_desktop.client.people import people as people_api
 from lms_desktop.i18n import N_, _, format_integer, ngettext
@@ -216,6 +217,7 @@ class AuditPage(Page):
             written = await api.export_csv(
                 self.session, self.criteria, destination=path, on_progress=self._show_export_progress
             )
+            await remember_export(self.session, path)
         finally:
             if isValid(self):
                 self.cancel_export.hide()

@@ -16,6 +16,7 @@ from lms_desktop.client.courses import submission_list as submission_list_api
 from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.submission_list import SubmissionList, load_submission_list
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
@@ -430,6 +431,7 @@ class StudentListPage(Page, ViewStateMixin):
 
     async def _save(self, path: Path) -> None:
         written = await self.write_csv(path)
+        await remember_export(self.session, path)
         self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))
 
 

@@ -19,13 +19,16 @@ from lms_desktop.client.courses.course import (
     edit_assignment,
     list_courses,
 )
+from lms_desktop.client.courses.dates import suggest_due_date
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.submission_list import load_submission_list
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.posting import PostTarget
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
@@ -80,6 +83,7 @@ class EditorData:
     rubric: Rubric | str | None
     suite: CodeTestSuite | str
     courses: Sequence[CourseRow] = dataclasses.field(compare=False)
+    suggested_due: int = dataclasses.field(compare=False)
 
     @classmethod
     async def load(cls, session: Session, work: Coursework) -> Self:
@@ -98,6 +102,7 @@ class EditorData:
             rubric,
             suite,
             await list_courses(session),
+            suggest_due_date(now_ms(), session.zone, await load_terms(session)),
         )
 
 
@@ -152,7 +157,7 @@ class CourseworkEditor(QWidget):
         self._autosaves: dict[QWidget, FormAutosave] = {}
         self._saved_content = work.content  # differs while a saved edit waits to sync
         self._build_bar()
-        self.details = DetailsForm(self, self.context, work, data.scheme)
+        self.details = DetailsForm(self, self.context, work, data.scheme, data.suggested_due)
         self.audience = AudienceForm(self.context, work, data.audience)
         self._courses = OtherCoursesField("coursework", self.context, work.course, self.details.due.timestamp)
         self._courses.set_courses(data.courses)

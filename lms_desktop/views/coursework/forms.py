@@ -52,7 +52,14 @@ from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 class DetailsForm(QWidget):
     """The Details tab: the text that students read, the dates and how the work is graded."""
 
-    def __init__(self, host: FormHost, context: PageContext, work: Coursework, scheme: GradingScheme) -> None:
+    def __init__(
+        self,
+        host: FormHost,
+        context: PageContext,
+        work: Coursework,
+        scheme: GradingScheme,
+        suggested_due: int,
+    ) -> None:
         super().__init__()
         self.setObjectName("coursework.details")
         self._work = work
@@ -65,7 +72,7 @@ class DetailsForm(QWidget):
         self.text.field.setPlaceholderText(text_title)
         self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
         due_title = _("Due date ({zone} time)").format(zone=self._zone)
-        self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
+        self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or suggested_due)
         self.opens = OptionalTimeField(
             "coursework.opens", _("Opens"), self._zone, old.opens, lambda: default_publish_time(self._zone)
         )

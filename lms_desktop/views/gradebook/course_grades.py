@@ -9,6 +9,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QTabWidget
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.change_history import load_change_history
@@ -197,6 +198,7 @@ class CourseGradesPage(Page):
         await asyncio.to_thread(
             write_file, path, await create_report(self.session, self._book, self._book.lines[0])
         )
+        await remember_export(self.session, path)
         self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
         if then_print:
             await print_reports(self, [path])

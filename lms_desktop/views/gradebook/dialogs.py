@@ -17,6 +17,7 @@ from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_printout
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
@@ -368,7 +369,14 @@ async def print_reports(page: Page, paths: list[Path]) -> None:
     from lms_desktop.views.viewer.printing import print_pdf  # not needed for the first screen
 
     data = await asyncio.to_thread(merge_reports, paths)
-    await print_pdf(page, data, _("Grade report"), tasks=page.tasks, messages=page.messages)
+    await print_pdf(
+        page,
+        data,
+        _("Grade report"),
+        tasks=page.tasks,
+        messages=page.messages,
+        on_printed=partial(remember_printout, page.session),
+    )
 
 
 class GradeReportsDialog(Dialog):

@@ -14,6 +14,7 @@ from PySide6.QtWidgets import QCheckBox
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
@@ -557,6 +558,7 @@ class GradebookPage(Page, ViewStateMixin):
         """Write the gradebook to a file once every line has loaded."""
         book = await self._complete_book()
         await export_gradebook(book, path, layout)
+        await remember_export(self.session, path)
         text = _("Exported {name}").format(name=path.name)
         if warning := describe_false_zeros(book, book.lines):
             self.messages.warning(text, hint=warning)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtGui import QAction
 
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.grading import grade_csv
 from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.i18n import _
@@ -119,6 +120,7 @@ class GradingMenu:
 
     async def _write(self, assignment: int, path: Path) -> None:
         written = await grade_csv.export_grades(self._page.session, assignment=assignment, path=path)
+        await remember_export(self._page.session, written)
         text = _("Exported {name}").format(name=written.name)
         self._page.messages.success(text, hint=str(written.parent))
 

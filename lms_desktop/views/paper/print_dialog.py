@@ -6,6 +6,7 @@ A print run is the record of one printing. It says whose each copy is, so that i
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, cast, get_args
 
@@ -22,6 +23,7 @@ from lms_desktop.client.coursework.printing import (
     prepare_run,
     store_run,
 )
+from lms_desktop.client.exports import remember_export, remember_printout
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import safe_file_name, write_file
 from lms_desktop.client.paper.print_runs import load_print_runs
@@ -358,7 +360,15 @@ class PrintTestDialog(Dialog):
         size = QPageSize(QPageSize.PageSizeId[run.options.page_size])
         exact = ExactPrint(size, document.is_duplex, self._show_printing)
         title = self._title_of(document)
-        await print_pdf(self, document.pdf, title, tasks=self.tasks, messages=self.messages, exact=exact)
+        await print_pdf(
+            self,
+            document.pdf,
+            title,
+            tasks=self.tasks,
+            messages=self.messages,
+            exact=exact,
+            on_printed=partial(remember_printout, self._context.session),
+        )
 
     def _show_printing(self, done: int, total: int) -> None:
         if isValid(self):  # A cancelled job reports its end after the dialog has closed.
@@ -381,6 +391,7 @@ class PrintTestDialog(Dialog):
     async def _save_to(self, path: Path, run: PreparedRun, document: _PrintDocument) -> None:
         await self._store(run)
         await asyncio.to_thread(write_file, path, document.pdf)
+        await remember_export(self._context.session, path)
         self._status.setText(_("Saved: {name}").format(name=path.name))
 
 

@@ -11,6 +11,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.courses.years import load_current_year, load_years
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
 from lms_desktop.client.people.roster import importer
@@ -409,10 +410,16 @@ class ImportRosterDialog(Dialog):
         ResetPassphrasesDialog(self._page, self._context, filter_never_signed_in(self.plan.existing)).open()
 
     def _choose_export_path(self) -> None:
-        def export(path: Path) -> None:
-            self.tasks.start(importer.export_skipped(self.plan, path), on_error=self.show_error)
+        async def export(path: Path) -> None:
+            await importer.export_skipped(self.plan, path)
+            await remember_export(self._context.session, path)
 
-        choose_save_path(self, _("Export skipped rows"), "skipped.csv", export)
+        choose_save_path(
+            self,
+            _("Export skipped rows"),
+            "skipped.csv",
+            lambda path: self.tasks.start(export(path), on_error=self.show_error),
+        )
 
     async def _import(self) -> None:
         """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""

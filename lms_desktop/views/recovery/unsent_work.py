@@ -247,7 +247,7 @@ class UnsentWorkDialog(Dialog):
         items = self.table.selected_rows()
 
         async def save(folder: Path) -> None:
-            await save_copies(items, folder, self._describe)
+            await save_copies(self._context.session, items, folder, self._describe)
             self.messages.success(_("Saved in “{folder}”").format(folder=folder))
 
         choose_folder(

@@ -9,6 +9,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import checking
@@ -149,6 +150,7 @@ class OwnCardPage(Page):
 
     async def _write(self, path: Path) -> None:
         await asyncio.to_thread(write_file, path, await read_blob(self.session, self._card.blob))
+        await remember_export(self.session, path)
         self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
 
 

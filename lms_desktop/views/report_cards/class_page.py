@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.exports import remember_printout
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.report_cards import class_cards, class_files, signing
 from lms_desktop.client.report_cards.card_table import report_mark
@@ -411,7 +412,14 @@ class ReportCardsPage(Page):
         async def finish(signed: signing.SignedCards) -> None:
             data = await class_files.merge_cards(self.session, signed, is_duplex=is_duplex)
             self.tasks.start(
-                print_pdf(self, data, _("Report cards"), tasks=self.tasks, messages=self.messages)
+                print_pdf(
+                    self,
+                    data,
+                    _("Report cards"),
+                    tasks=self.tasks,
+                    messages=self.messages,
+                    on_printed=partial(remember_printout, self.session),
+                )
             )
 
         prompt = ConfirmPrompt(

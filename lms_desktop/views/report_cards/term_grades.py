@@ -22,10 +22,12 @@ from lms_desktop.client.report_cards.wording import (
     format_grade,
     format_mark,
 )
+from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.term_reports import MAX_OVERRIDE_LENGTH
+from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog
 from lms_desktop.views.report_cards.editing import (
     SHORTCUT_HELP,
@@ -167,6 +169,12 @@ class TermGradesPage(Page):
         self._figures = label("", wrap=True)
         self._recipient = label("", "muted", wrap=True)
         self._problem = Banner("", "warning")
+        self._choose_teacher = button(
+            _("Choose a class teacher ..."),
+            "term_grades.class_teacher",
+            on_click=lambda: CohortsDialog(self, self.context).open(),
+        )
+        self._problem.add_below(hbox(self._choose_teacher, None))
         self._unresolved = LazyList("term_grades.unresolved", _("Unresolved work"), dividers=True)
         self._listed: tuple[UnresolvedWork, ...] | None = None
         self._side = ScrollPage(
@@ -277,6 +285,8 @@ class TermGradesPage(Page):
         if is_final:
             problems = [_describe_replaced(line), *_describe_late_changes(sheet, line)]
         self._problem.set_message("\n".join(filter(None, problems)), "warning")
+        is_administrator = self.session.person.role is Role.ADMINISTRATOR
+        set_visible(self._choose_teacher, is_administrator and not line.tutee.tutor_group)
         if line.unresolved != self._listed:
             self._listed = line.unresolved
             self._unresolved.set_items(line.unresolved, self._build_unresolved_row)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
+from lms_desktop.client.exports import remember_export, remember_printout
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.people.namesakes import with_username
@@ -136,7 +138,14 @@ class TranscriptsPage(Page):
     async def _print_selected(self) -> None:
         if student := self.table.selected_row():
             pdf = await self._render(student)
-            await print_pdf(self, pdf, _("Academic transcript"), tasks=self.tasks, messages=self.messages)
+            await print_pdf(
+                self,
+                pdf,
+                _("Academic transcript"),
+                tasks=self.tasks,
+                messages=self.messages,
+                on_printed=partial(remember_printout, self.session),
+            )
 
     def _choose_path(self) -> None:
         student = self.table.selected_row()
@@ -145,6 +154,7 @@ class TranscriptsPage(Page):
 
         async def write(path: Path) -> None:
             await asyncio.to_thread(write_file, path, await self._render(student))
+            await remember_export(self.session, path)
             self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
 
         title = _("Academic transcript")

@@ -63,7 +63,9 @@ class CourseSetupStatus(StatusMessage):
                 )
             finally:
                 self._show("")
-            report_copy(self._context.messages, failures, _("Your courses for the new year are set up"))
+            report_copy(
+                self._context.messages, failures, _("Your courses for the new year are set up as drafts")
+            )
 
     async def _find_untried(self) -> set[tuple[int, int]]:
         pending = await api.load_pending_copies(self._context.session)

@@ -21,6 +21,7 @@ from lms_desktop.client.rollover.planning import (
     RolloverState,
     StaffingStatus,
     can_teach,
+    parse_levels,
     plan_rollover,
 )
 from lms_desktop.i18n import N_, _
@@ -33,6 +34,7 @@ from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.years.calendar_dialog import YearEditor
 
+MAX_LEVELS_LENGTH = 1000
 PROGRESSION_LABELS = {
     Progression.MOVES_UP: N_("Moves up"),
     Progression.REPEATS: N_("Repeats"),
@@ -99,7 +101,7 @@ class RolloverForm(QWidget):
             _("Classes"),
             [
                 Column(_("Class"), lambda row: row.old.title, strong=True),
-                Column(_("Its students move to"), lambda row: row.becomes or _("They leave the school")),
+                Column(_("Its students move to"), lambda row: row.destination),
                 Column(_("Its class teacher next year"), lambda row: self._state.names(row.teachers)),
             ],
             identity=lambda row: row.old.cohort,
@@ -107,8 +109,21 @@ class RolloverForm(QWidget):
         self._classes.row_activated.connect(lambda _row: self._edit_class())
         edit = button(_("Change ..."), "next_year.edit_class", on_click=self._edit_class)
         _enable_with_selection(self._classes, edit)
-        hint = _("The moves are suggested from the numbers in the names. Check each one.")
-        return vbox(hbox(label(hint, "muted", wrap=True), edit, stretch=0), self._classes)
+        title = _("Levels, youngest first")
+        self._levels = line_edit("next_year.levels", title, "", MAX_LEVELS_LENGTH)
+        self._levels.setPlaceholderText(_("For example: 7, 8, 9"))
+        self._levels.textEdited.connect(
+            lambda text: self._choose(replace(self._choices, levels=parse_levels(text)))
+        )
+        if self.plan.undecided:
+            hint = _(
+                "Write them as in the names of your classes, with commas. The last level leaves the school."
+            )
+        else:
+            hint = _(
+                "These are the moves that your school chose before. Enter the levels only to change them."
+            )
+        return vbox(form_field(title, self._levels, hint), self._classes, hbox(None, edit))
 
     def _build_students(self) -> QVBoxLayout:
         self._students: Table[PlannedStudent] = Table(
@@ -256,6 +271,7 @@ class RolloverForm(QWidget):
         self._dates.restore_input(dates)
         if self._state.new.is_saved and self._dates.read_input().year.id != saved.year.id:
             self._dates.show_input(saved)
+        self._levels.setText(", ".join(choices.levels))
         self._choose(choices)
 
 

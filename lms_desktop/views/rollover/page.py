@@ -149,6 +149,7 @@ def _describe_consequences(plan: RolloverPlan) -> list[str]:
     if not plan.finishes:
         return [
             plan.summary,
+            *plan.notable_moves,
             _("{year} continues unchanged. Return here to finish it.").format(year=old_name),
         ]
     leavers = len(plan.leavers)
@@ -157,7 +158,7 @@ def _describe_consequences(plan: RolloverPlan) -> list[str]:
         "{year} will be finished, and {n} leavers deactivated.",
         leavers,
     )
-    lines = [plan.summary, text.format(year=old_name, n=leavers)]
+    lines = [plan.summary, *plan.notable_moves, text.format(year=old_name, n=leavers)]
     if plan.state.old.terms and not plan.state.old.year.finished:
         lines.append(_("Its terms will be closed. Those that have ended cannot be opened again."))
     if unsigned := sum(cards.count for cards in plan.state.unsigned_cards):

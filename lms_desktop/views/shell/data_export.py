@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.session import Role
@@ -80,6 +81,7 @@ class DataExportDialog(Dialog):
                 course_content=self._content.isChecked(),
                 on_progress=self._step.set_full_text,
             )
+            await remember_export(self._session, path)
         except Exception:  # After a cancellation, the widgets may be gone.
             self._show_running(is_running=False)
             raise

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -118,12 +119,16 @@ class ReminderDialog(Dialog):
             self._add_work(context, pending)
         if pending.secret_files:
             text = _(
-                "These files contain keys or sign-in codes, and the next person at this computer can open "
-                "them. Delete each one once it has been printed or used. This cannot be undone."
+                "These files may contain keys, sign-in codes or students' data, and the next person at this "
+                "computer can open them. Delete each one once it has been printed or used. This cannot be "
+                "undone."
             )
             self.add(Banner(text, "warning"))
-        for number, file in enumerate(pending.secret_files):
-            self._add_secret_file(number, file)
+        by_path = defaultdict(list)
+        for file in pending.secret_files:
+            by_path[file.listed_path].append(file)
+        for number, (path, files) in enumerate(by_path.items()):
+            self._add_secret_files(number, path, files)
         self.cancel_button.setFocus()
 
     def offer_submission(self, title: str, on_chosen: Callable[[], object]) -> None:
@@ -137,9 +142,10 @@ class ReminderDialog(Dialog):
             label(_("Is “{title}” finished? You can submit it now.").format(title=title), "strong", wrap=True)
         )
 
-    def _add_secret_file(self, number: int, file: SecretFile) -> None:
+    def _add_secret_files(self, number: int, path: Path, files: Sequence[SecretFile]) -> None:
         async def delete() -> None:
-            await asyncio.to_thread(delete_secret_file, file)
+            for file in files:
+                await asyncio.to_thread(delete_secret_file, file)
             self.submit_button.setFocus()
             relabel(delete_button, _("Deleted"))
             delete_button.setEnabled(False)
@@ -147,11 +153,11 @@ class ReminderDialog(Dialog):
         delete_button = button(
             _("Delete"),
             f"reminder.delete.{number}",
-            accessible_name=_("Delete {name}").format(name=file.path.name),
+            accessible_name=_("Delete {name}").format(name=path.name),
             on_click=lambda: self.tasks.start(delete(), on_error=self.show_error),
         )
-        name = ElidedLabel(file.path.name, "strong")
-        folder = ElidedLabel(str(file.path.parent), "small")
+        name = ElidedLabel(path.name, "strong")
+        folder = ElidedLabel(str(path.parent), "small")
         self.add(hbox(vbox(name, folder, gap=0), delete_button, stretch=0))
 
     def _add_work(self, context: PageContext, pending: Reminders) -> None:

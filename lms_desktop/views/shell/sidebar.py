@@ -127,6 +127,8 @@ NAV_ITEMS = {
 """Each role's sidebar items as (route name, label, icon). The first is the home page."""
 TEACHING_ITEMS = ("staff_questions", "calendar")
 """The items that an administrator has only while they teach a course."""
+SCHOOL_ITEMS = ("people", "machines", "backup", "audit", "announcements", "transcripts", "school_settings")
+"""The items that an administrator has under School."""
 NAV_ICONS = {name: icon_name for items in NAV_ITEMS.values() for name, _title, icon_name in items} | {
     "settings": "settings",
     "courses": "archive",
@@ -152,6 +154,7 @@ class Sidebar(QFrame):
         self._titles: dict[QPushButton, str] = {}
         self.badges = {name: badge(0) for name, *_texts in NAV_ITEMS[role]}
         self._has_past = False
+        self._are_courses_first = False
         self._listed_courses: Sequence[CourseRow] | None = None
         self._course_box = vbox(gap=2)
         self._courses = wrap_layout(self._course_box)
@@ -166,24 +169,45 @@ class Sidebar(QFrame):
                 self._items[name, 0].hide()
         self.show_transcripts(is_keeper=False)
         settings = self._create_item(Route("settings"), _("Settings"), "settings")
+        school_items = [self._items[name, 0] for name in SCHOOL_ITEMS if role == Role.ADMINISTRATOR]
+        items = [item for item in items if item not in school_items]
+        self._school_section = self._build_school_section(school_items)
+        self._sections = vbox(gap=2)
         inner = QWidget()
-        for part in (*items, self._courses, settings):
+        for part in (*items, self._school_section, self._courses, settings):
             part.setParent(inner)  # sets the tab order
         inner.setLayout(
             vbox(
                 hbox(IconLabel("school", "accent", 22), self._school, gap=10, margins=(6, 4, 4, 12)),
                 vbox(*items, gap=2),
-                self._courses,
+                self._sections,
                 None,
                 settings,
                 gap=2,
                 margins=(8, 14, 8, 12),
             )
         )
+        self._school_section.setVisible(bool(school_items))
+        self._order_sections()
         scroll_area = FillScrollArea(inner)
         self.setLayout(vbox(scroll_area))
         self._scroll_bar = scroll_area.verticalScrollBar()
         self._scroll_bar.rangeChanged.connect(self._refit, Qt.ConnectionType.QueuedConnection)
+
+    def _build_school_section(self, items: Sequence[QPushButton]) -> QWidget:
+        self._school_pages = wrap_layout(vbox(*items, gap=2, margins=(12, 0, 0, 0)))
+        self._school_toggle = button(
+            _("School"),
+            "nav.school",
+            kind="nav",
+            icon_name="school",
+            on_click=lambda: self._expand_school(is_expanded=self._school_pages.isHidden()),
+        )
+        return wrap_layout(vbox(self._school_toggle, self._school_pages, gap=2, margins=(0, 12, 0, 0)))
+
+    def _expand_school(self, *, is_expanded: bool) -> None:
+        self._school_pages.setVisible(is_expanded)
+        self._school_toggle.setAccessibleDescription(_("Expanded") if is_expanded else _("Collapsed"))
 
     def _refit(self) -> None:
         self.fit_width(self.window().width())
@@ -221,11 +245,29 @@ class Sidebar(QFrame):
             self._add_section(_("COURSES"), [row for row in active if not row.is_class_page], "book")
         self.fit_width(self.window().width())
         if self._role == Role.ADMINISTRATOR:
-            for name in TEACHING_ITEMS:
-                self._items[name, 0].setVisible(any(row.teaches for row in courses if not row.archived))
+            self._adapt_to_teaching(active)
         if self._role != Role.STUDENT or has_past or any(course.archived for course in courses):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
         self.set_current(self._current)
+
+    def _adapt_to_teaching(self, courses: Sequence[CourseRow]) -> None:
+        """Put an administrator's courses first, unless colleagues' courses could push School out of view."""
+        for name in TEACHING_ITEMS:
+            self._items[name, 0].setVisible(any(row.teaches for row in courses))
+        teaches_all = bool(courses) and all(row.teaches for row in courses)
+        if teaches_all != self._are_courses_first:
+            self._are_courses_first = teaches_all
+            self._order_sections()
+
+    def _order_sections(self) -> None:
+        sections = [self._school_section, self._courses]
+        if self._are_courses_first:
+            sections.reverse()
+        for section in sections:
+            self._sections.removeWidget(section)
+            self._sections.addWidget(section)
+        sections[0].stackUnder(sections[1])  # sets the tab order
+        self._expand_school(is_expanded=not self._are_courses_first)
 
     def _add_section(self, title: str, courses: Sequence[CourseRow], icon_name: str) -> None:
         heading = label(title, "eyebrow")
@@ -279,6 +321,8 @@ class Sidebar(QFrame):
     def set_current(self, route: Route) -> None:
         """Highlight the item for the route."""
         self._current = route
+        if route.name in SCHOOL_ITEMS:
+            self._expand_school(is_expanded=True)
         for (name, key), item in self._items.items():
             item.setChecked((name, key) == (route.name, route.key))
 
@@ -289,9 +333,14 @@ class Sidebar(QFrame):
 
     def activate_item(self, number: int) -> None:
         """Click the visible item at a 1-based position."""
-        # Use display order: Settings comes last, although it was created before the courses.
-        visible = (item for item in self._items.values() if not item.isHidden())
-        items = sorted(visible, key=lambda item: item.objectName() == "nav.settings")
+
+        def section_of(item: QPushButton) -> int:
+            for section in (self._school_section, self._courses):
+                if section.isAncestorOf(item):
+                    return self._sections.indexOf(section)
+            return self._sections.count() if item.objectName() == "nav.settings" else -1
+
+        items = sorted((item for item in self._items.values() if item.isVisibleTo(self)), key=section_of)
         if number <= len(items):
             items[number - 1].click()
 

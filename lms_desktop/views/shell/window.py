@@ -568,11 +568,11 @@ class AppWindow(QWidget):
             await shell.context.workspaces.release_autosaves()
 
     async def _avoid_secret_folders(self) -> None:
-        """Keep file dialogs from opening in a folder that holds a saved recovery kit or invitations."""
+        """Keep file dialogs from opening in a folder that holds saved secrets or students' data."""
         from lms_desktop.client.files.secret_files import list_secret_files
 
         files = await asyncio.to_thread(list_secret_files, self.user_data)
-        folders = {file.path.parent for file in files}
+        folders = {file.listed_path.parent for file in files}
         if standard_folder() in folders:
             set_default_folder(standard_folder(avoid=folders))
 

@@ -13,6 +13,7 @@ from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.client.errors import FileWriteError, file_read_error
+from lms_desktop.client.exports import remember_export, remember_printout
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, portable_paths
@@ -93,6 +94,7 @@ class FileActions:
 
     async def _save(self, fetch: FetchBytes, path: Path) -> None:
         written = await asyncio.to_thread(write_file, path, await fetch())
+        await remember_export(self._context.session, written)
         self._context.messages.success(
             _("Saved a copy: {name}").format(name=written.name), hint=str(written.parent)
         )
@@ -114,6 +116,7 @@ class FileActions:
 
     async def _save_files(self, stored: StoredFiles, folder: Path) -> None:
         written = await save_all(stored, folder)
+        await remember_export(self._context.session, written)
         self._context.messages.success(
             _("Saved a copy: {name}").format(name=written.name), hint=str(written.parent)
         )
@@ -188,7 +191,14 @@ class FileActions:
             path = await write_temp_file(self._context.session, data, filename)
             pdf = await convert_to_pdf([path], name=filename, folder=path.parent)
             data = await asyncio.to_thread(pdf.path.read_bytes)
-        await print_pdf(self._owner, data, title, tasks=self._tasks, messages=self._context.messages)
+        await print_pdf(
+            self._owner,
+            data,
+            title,
+            tasks=self._tasks,
+            messages=self._context.messages,
+            on_printed=partial(remember_printout, self._context.session),
+        )
 
     def buttons(self, area: str, name: FileLabel, fetch: FetchBytes) -> tuple[QPushButton, ...]:
         """Return an icon button for each action, named `AREA.save`, `AREA.outside` and `AREA.print`."""

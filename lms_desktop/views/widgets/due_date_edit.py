@@ -8,6 +8,7 @@ from datetime import date, datetime, timedelta
 from PySide6.QtCore import QDate, QDateTime, QTime, QTimeZone
 from PySide6.QtWidgets import QCheckBox, QWidget
 
+from lms_desktop.client.courses.dates import suggest_due_date
 from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
@@ -25,7 +26,7 @@ class DueDateEdit(DateField):
     def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
         super().__init__(object_name, accessible_name, zone, _("ddd d MMM yyyy, HH:mm"))
         self._initial = ms
-        self._set_local_time(deadlines.to_local(ms, zone) if ms is not None else self._next_week())
+        self.set_timestamp(suggest_due_date(now_ms(), zone) if ms is None else ms)
 
     def set_timestamp(self, ms: int) -> None:
         """Set the value from Unix time in ms, truncated to the minute."""
@@ -39,10 +40,6 @@ class DueDateEdit(DateField):
                 QTimeZone(QTimeZone.Initialization.UTC),
             )
         )
-
-    def _next_week(self) -> datetime:
-        moment = deadlines.to_local(now_ms(), self._zone) + timedelta(days=7)
-        return moment.replace(hour=17, minute=0)
 
     def _local_time(self) -> datetime:
         day = self.date()

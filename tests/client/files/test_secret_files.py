@@ -2,7 +2,12 @@
 
 from pathlib import Path
 
-from lms_desktop.client.files.secret_files import delete_secret_file, list_secret_files, remember_secret_file
+from lms_desktop.client.files.secret_files import (
+    MAX_FILES,
+    delete_secret_file,
+    list_secret_files,
+    remember_secret_file,
+)
 
 
 def save(folder: Path, content: str) -> Path:
@@ -36,3 +41,15 @@ def test_damaged_list_does_not_prevent_saving(tmp_path: Path) -> None:
     stored.write_bytes(b"damaged")
     path = save(tmp_path, "new codes")
     assert [file.path for file in list_secret_files(tmp_path / "user")] == [path]
+
+
+def test_a_large_export_is_listed_as_its_folder_and_displaces_no_single_file(tmp_path: Path) -> None:
+    codes = save(tmp_path, "codes")
+    folder = tmp_path / "cards"
+    folder.mkdir()
+    for number in range(MAX_FILES):
+        (folder / f"{number}.pdf").touch()
+    remember_secret_file(tmp_path / "user", folder)
+    files = list_secret_files(tmp_path / "user")
+    assert len(files) == MAX_FILES
+    assert {file.listed_path for file in files} == {codes, folder}

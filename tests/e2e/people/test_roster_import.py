@@ -11,6 +11,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
 from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.rollover.planning import RolloverChoices
 from lms_desktop.client.rollover.starting import preview_rollover, start_next_year
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.cohorts.cohorts import list_cohorts
@@ -41,7 +42,7 @@ def test_interrupted_import_into_next_year_resumes_and_keeps_the_gradebook(class
         (leaving,) = await importer.preview_roster_departures(admin, await plan(admin, *rows), [mia])
         assert (leaving.student, leaving.course) == (mia, classroom.course)
 
-        rollover = await preview_rollover(admin)
+        rollover = await preview_rollover(admin, RolloverChoices(levels=("8", "9")))
         await start_next_year(admin, rollover)
         progress = [0]
         result = await importer.import_roster(

@@ -45,7 +45,7 @@ from tests.support.backups import back_up, restore_latest
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.returned_scripts import wait_for_sync
-from tests.support.rollover import class_lists, reach_last_day
+from tests.support.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
 
 
 async def restore_all(author: Session) -> list[str]:
@@ -57,7 +57,9 @@ async def restore_all(author: Session) -> list[str]:
 async def start_with_mia_in_7a(room: Classroom) -> tuple[int, int]:
     """Start the next year, and return the IDs of the new course and of 7A's tutor group."""
     mia = room.students[0].person.number
-    plan = await preview_rollover(room.admin, RolloverChoices(students={mia: Progression.REPEATS}))
+    plan = await preview_rollover(
+        room.admin, RolloverChoices(students={mia: Progression.REPEATS}, levels=LEVELS)
+    )
     assert await start_next_year(room.admin, plan) == []
     (successor,) = await room.admin.query(list_successors, plan.year.id)
     seven, _eight = await load_cohorts(room.admin)
@@ -80,6 +82,7 @@ async def test_work_in_the_courses_of_a_lost_rollover_is_restored(
     async with abandoned_history(classroom):
         course_id, group = await start_with_mia_in_7a(classroom)
         assert await set_up_courses(omar) == []
+        await publish_drafts(omar, course_id)
         (copied,) = await omar.query(list_assignments, course_id)
         await submit_file(mia, copied.assignment, essay)
         await LostSubmissionMonitor(mia).run()
@@ -186,5 +189,6 @@ async def test_a_new_year_is_set_up_after_a_reset_and_a_restored_backup(
     successors = dict.fromkeys((classroom.course, course_id, group), omar.person.number)
     await hand_over(ines, successors=successors, recovery_key=kit)
     assert await set_up_courses(omar) == []
+    await publish_drafts(omar, course_id)
     assert len(await omar.query(list_assignments, course_id)) == 1
     assert await can_open_keys(omar, course=group)

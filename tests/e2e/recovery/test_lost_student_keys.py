@@ -49,7 +49,7 @@ async def recover_essay(student: Session, passphrase: str, parent: Path) -> Path
     work = UnsentWork(student)
     assert await work.load_warning()
     work.keyring.append(await open_earlier_keys(student, passphrase))
-    await save_copies([item for item in await work.load() if item.open_files], folder, str)
+    await save_copies(student, [item for item in await work.load() if item.open_files], folder, str)
     (saved,) = folder.glob("*/*")
     assert saved.read_text() == "My essay"
     return saved
@@ -198,7 +198,7 @@ async def test_locked_and_damaged_work_is_named_and_the_rest_is_saved(
     folder = tmp_path / "copies"
     folder.mkdir()
     with pytest.raises(ClientError, match=f"Not saved: {locked.what}"):
-        await save_copies([locked, *items], folder, lambda item: item.why)
+        await save_copies(student, [locked, *items], folder, lambda item: item.why)
     assert {path.read_text() for path in folder.glob("*/essay.txt")} == {"Version 1", "Version 2"}
 
     await work.discard(items)

@@ -32,7 +32,7 @@ from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
 from tests.e2e.rollover.next_year import start
 from tests.support.async_tests import async_test
-from tests.support.rollover import class_lists, reach_last_day
+from tests.support.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
 
 
 @async_test
@@ -71,7 +71,7 @@ async def test_a_repetition_keeps_earlier_choices_and_accepts_new_ones(classroom
     await reach_last_day(classroom)
     mia, yusuf = (student.person.number for student in classroom.students)
     students = {mia: Progression.LEAVES, yusuf: Progression.REPEATS}
-    choices = RolloverChoices(students=students, teachers={classroom.course: ()}, finish=False)
+    choices = RolloverChoices(students=students, teachers={classroom.course: ()}, finish=False, levels=LEVELS)
     await start_next_year(admin, await preview_rollover(admin, choices))
     assert [row.username for row in (await preview_rollover(admin)).leavers] == ["mia"]
     assert not (await course.get_course(admin, classroom.course)).archived
@@ -106,6 +106,7 @@ async def test_the_teacher_rotates_the_key_and_copies_term_for_term(classroom: C
         await save_record(omar, QuizDraft("Too early"), course=new, slot=8)
     assert await set_up_courses(omar) == []
 
+    await publish_drafts(omar, new)
     (exam,) = (row for row in await omar.query(list_assignments, new) if row.content.title == "Exam")
     assert to_local(exam.content.due, omar.zone).date() == shorter.last_day
     assert (await load_scheme(omar, new)).term_weights == (
@@ -129,6 +130,7 @@ async def test_private_content_waits_until_a_key_holder_accepts_its_new_reader(c
     new = await start(classroom, RolloverChoices(teachers={classroom.course: (ines.person.number,)}))
 
     assert await set_up_courses(ines) == []
+    await publish_drafts(ines, new)
     assert len(await ines.query(list_assignments, new)) == 1
     (waiting,) = await load_pending_copies(ines)
     assert waiting.holders == (omar.person.name,)
@@ -196,8 +198,56 @@ async def test_a_repetition_after_the_new_year_has_begun_starts_no_further_year(
 @async_test
 async def test_the_preview_names_the_classes_that_inherit_no_courses(classroom: Classroom) -> None:
     await reach_last_day(classroom)
-    plan = await preview_rollover(classroom.admin)
+    plan = await preview_rollover(classroom.admin, RolloverChoices(levels=LEVELS))
     assert "no courses" not in plan.summary
     seventh, eighth = (each.old.cohort for each in plan.classes)
     plan = await preview_rollover(classroom.admin, RolloverChoices(classes={seventh: "8a", eighth: "9A"}))
     assert "no courses or class teacher until you add them: 9A." in plan.summary
+
+
+@async_test
+async def test_the_order_of_the_levels_is_asked_for_once(classroom: Classroom) -> None:
+    admin = classroom.admin
+    await reach_last_day(classroom)
+    for levels in ((), ("7 8",)):
+        with pytest.raises(InvalidInputError, match=r"move to: 7A.*8A"):
+            await start_next_year(admin, await preview_rollover(admin, RolloverChoices(levels=levels)))
+    assert len(await load_years(admin)) == 1
+
+    plan = await preview_rollover(admin, RolloverChoices(levels=("8", "7")))
+    await start_next_year(admin, plan)
+    assert await class_lists(admin) == {"7A": ["yusuf"], "8A": []}
+    following = await preview_rollover(admin, year_id=plan.year.id)
+    assert following.undecided == []
+    assert following.notable_moves == ["Classes that leave the school: 7A."]
+
+
+@pytest.mark.parametrize("had_left", [False, True])
+@async_test
+async def test_correcting_the_order_brings_back_only_those_who_left_by_mistake(
+    classroom: Classroom, had_left: bool
+) -> None:
+    admin = classroom.admin
+    await reach_last_day(classroom)
+    if had_left:
+        await people.set_active(admin, person=classroom.students[0].person.number, active=False)
+    await start_next_year(admin, await preview_rollover(admin, RolloverChoices(levels=("8", "7"))))
+    assert (await preview_rollover(admin)).returners == []
+
+    await start(classroom)
+    assert await class_lists(admin) == {"7A": [], "8A": [] if had_left else ["mia"]}
+    inactive = {row.username for row in await people.list_accounts(admin) if not row.active}
+    assert inactive == ({"mia", "yusuf"} if had_left else {"yusuf"})
+
+
+@async_test
+async def test_next_year_begins_with_nothing_published_or_scheduled(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    await reach_last_day(classroom)
+    later = await omar.now_ms() + 3_600_000
+    content = Assignment("Final test", "", None, later + 3_600_000, omar.zone, 100)
+    await drafts.save_draft(omar, course=classroom.course, content=content, publish_at=later)
+    new = await start(classroom)
+    assert await set_up_courses(omar) == []
+    assert not await omar.query(list_assignments, new)
+    assert [draft.row.scheduled_at for draft in await drafts.list_drafts(omar, course=new)] == [None, None]

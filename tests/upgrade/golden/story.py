@@ -811,7 +811,9 @@ class Story:
         (erased,) = await admin.query(list_unchecked_erasures)
         await admin.send(RosterCheck(erased.position), label="")
         planned = [each.old.course for each in (await preview_rollover(admin)).courses]
-        choices = RolloverChoices(teachers={each: () for each in planned if each != following}, finish=False)
+        choices = RolloverChoices(
+            teachers={each: () for each in planned if each != following}, finish=False, levels=("10", "11")
+        )
         await start_next_year(admin, await preview_rollover(admin, choices))
         assert await set_up_courses(staff) == []
         book = await load_gradebook(staff, course=here)

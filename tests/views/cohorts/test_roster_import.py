@@ -146,7 +146,11 @@ def test_next_year_s_roster_is_refused_until_that_year_is_chosen(open_app, tmp_p
         ines.run(unenrol(session, course=course.course, student=student))
     ines.run(link_cohort(session, course=course.course, cohort=cohort.cohort))
     before = ines.run(session.query(list_members, course.course))
-    ines.run(start_next_year(session, ines.run(preview_rollover(session, RolloverChoices(finish=False)))))
+    ines.run(
+        start_next_year(
+            session, ines.run(preview_rollover(session, RolloverChoices(finish=False, levels=("10", "11"))))
+        )
+    )
     open_roster(ines, tmp_path / "next.csv", NEXT_YEAR)
     ines.wait_for_text("replaces most of the students")
     assert not ines.find("import.ok").isEnabled()

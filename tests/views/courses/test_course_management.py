@@ -245,7 +245,7 @@ def test_teaching_administrator_sees_messages_and_assignments(omar: Actor, open_
     ines.wait_for_text("Essay & notes")
     assert "Quick actions" in ines.visible_text(), "the administrator's cards must still be shown"
     assert find_accessibility_problems(ines.window) == []
-    ines.press_keys("Ctrl+7")
+    ines.press_keys("Ctrl+2")
     ines.settle()
     assert ines.page.objectName() == "page.staff_questions"
     ines.wait_for_text("May I hand in late?")

@@ -14,6 +14,7 @@ from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.staff import provision_course
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
 from lms_desktop.client.courses.years import load_years
@@ -118,8 +119,10 @@ def test_the_office_needs_few_clicks(
     mouse = CountingMouse(ines)
     mouse.press("nav.people")
     mouse.press("people.next_year")
-    for title in ("Dates", "Classes", "Students"):
+    for title in ("Dates", "Classes"):
         mouse.open_tab(title)
+    ines.type("next_year.levels", "7, 8, 9, 10, 11")
+    mouse.open_tab("Students")
     for username in repeaters:
         mouse.select_row("next_year.students", lambda row, name=username: row.account.username == name)
     mouse.press("next_year.repeats")
@@ -135,6 +138,7 @@ def test_the_office_needs_few_clicks(
     mouse.press("next_teachers.ok")
     ines.wait_until_closed("next_teachers")
     mouse.press("next_year.start")
+    assert "Classes that leave the school: 11C" in ines.visible_text(ines.dialog("start_year"))
     mouse.press("start_year.ok")
     ines.reauthenticate()  # The keyboard is enough for this.
     ines.wait_for_text("is ready")
@@ -158,13 +162,15 @@ def test_a_teacher_needs_no_click(open_app) -> None:
     admin = ines.window.session
     before = ines.run(list_courses(admin))
     ines.run(end_terms_today(admin))
-    ines.run(start_next_year(admin, ines.run(preview_rollover(admin))))
+    ines.run(start_next_year(admin, ines.run(preview_rollover(admin, RolloverChoices(levels=("10", "11"))))))
     ines.close()
 
     omar = open_app("A").sign_in("omar")
     session = omar.window.session
     omar.run(eventually(partial(has_finished_copying, session)))
-    assert sum(row.materials for row in omar.run(list_courses(session))) > 0
+    courses = omar.run(list_courses(session))
+    assert not any(row.materials for row in courses)
+    assert any(omar.run(list_drafts(session, course=row.course)) for row in courses)
     omar.window.shell.navigate(Route("course", next(row.course for row in before if row.materials)))
     omar.press("course.copy")
     assert "term for term" in omar.find("copy_dialog.target").currentText()
@@ -176,7 +182,9 @@ def test_sharing_the_question_bank_with_a_new_colleague_takes_a_confirmation(ope
     source = omar.run(list_courses(teacher))[0].course
     omar.run(save_record(teacher, QuizDraft("Secret"), course=source, slot=7))
     admin = open_app("A").sign_in("ines").window.session
-    choices = RolloverChoices(teachers={source: (teacher.person.number, admin.person.number)})
+    choices = RolloverChoices(
+        teachers={source: (teacher.person.number, admin.person.number)}, levels=("10", "11")
+    )
     omar.run(start_next_year(admin, omar.run(preview_rollover(admin, choices))))
     (new,) = (each.row.course for each in omar.run(load_pending_copies(teacher)) if each.row.source == source)
     omar.window.shell.navigate(Route("course", new))

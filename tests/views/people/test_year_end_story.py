@@ -216,6 +216,8 @@ def end_year(ines: Actor) -> None:
     ines.press("nav.people")
     ines.press("people.next_year")
     assert ["Next, Term 2: 1 term grade not issued"] in read_table(ines, "next_year.unfinished")
+    ines.find("next_year.tabs").setCurrentIndex(2)
+    ines.type("next_year.levels", "10, 11, 12")
     ines.press("next_year.start", settle=False)
     assert "cannot be opened again" in ines.visible_text(ines.dialog("start_year"))
     ines.press("start_year.ok", settle=False)

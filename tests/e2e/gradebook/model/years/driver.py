@@ -72,6 +72,7 @@ from tests.support import accounts, year_archives
 from tests.support.attendance import mark_lesson
 from tests.support.exam_attempts import wait_for_quorum
 from tests.support.polling import eventually
+from tests.support.rollover import LEVELS, publish_drafts
 
 
 class _AppStoppedError(Exception):
@@ -355,6 +356,7 @@ class Driver:
             teachers={ids[group]: (self.id_of(teacher),) for group, teacher in action.teachers.items()},
             calendar=None if action.year in self.years else _new_calendar(action.year, action.terms),
             finish=action.finishes,
+            levels=LEVELS,
         )
         plan = await starting.preview_rollover(self.admin, choices, year_id=self.years[action.year - 1].id)
         problems = await starting.start_next_year(self.admin, plan)
@@ -388,8 +390,12 @@ class Driver:
 
     @perform.register
     async def _sign_in(self, action: actions.SignIn) -> None:
-        failures = await course_setup.set_up_courses(self.sessions[action.teacher])
+        teacher = self.sessions[action.teacher]
+        failures = await course_setup.set_up_courses(teacher)
         assert not failures, failures
+        for row in await list_courses(teacher):
+            if row.is_staff and not (row.archived or row.is_class_page):
+                await publish_drafts(teacher, row.course)
 
     @perform.register
     async def _create_course(self, action: actions.CreateCourse) -> None:
