@@ -79,6 +79,12 @@ def is_signed_by_administrator(ledger: Ledger, envelope: Envelope) -> bool:
     return key is not None and ledger.is_signed(envelope)
 
 
+def last_work_index(ledger: Ledger) -> int:
+    """Return the index of the last accepted command by a person, or 1 if there is none."""
+    row = ledger.db.execute(_SELECT_LAST_WORK).fetchone()
+    return int(row[0]) if row else 1
+
+
 class EpochNotifier:
     """Tells machines from earlier epochs about the current one, and handles such notices."""
 
@@ -225,7 +231,7 @@ class EpochNotifier:
         """
         if survivor := self._rollback.survivor:
             return survivor.last.index, survivor.last.head
-        (index,) = self._ledger.db.execute(_SELECT_LAST_WORK).fetchone() or (1,)
+        index = last_work_index(self._ledger)
         position = self._ledger.position_at(index)
         assert position is not None
         return index, position[0]

@@ -29,7 +29,7 @@ from lms_desktop.node.machine.identity import KEY_FILE, MachineIdentity, start_b
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.recovery import installation
 from lms_desktop.node.recovery.archive import schedule_resync
-from lms_desktop.node.recovery.notices import EpochNotifier
+from lms_desktop.node.recovery.notices import EpochNotifier, last_work_index
 from lms_desktop.node.recovery.pool import Pool, RepairError
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.node.recovery.search import MAX_ROUNDS, Ask, Search
@@ -423,7 +423,7 @@ class _Repair:
         if plan.action is RepairAction.NEW_EPOCH:
             position = self._own_position()
             is_kept = await self._keeps(position)
-            has_advanced = not is_kept and position != self._searched_from and not self._goes_back
+            has_advanced = not is_kept and not self._goes_back and self._has_new_work()
             if has_advanced or await self._choose_action() is not plan.action:
                 raise _changed_error()
             await self._run(self._start_epoch, request.envelope, cluster, is_kept and position is not None)
@@ -435,6 +435,16 @@ class _Repair:
         elif plan.action is RepairAction.FOLLOW:
             schedule_resync(self.site.folder, cluster)
         return plan.action
+
+    def _has_new_work(self) -> bool:
+        """Return whether a person's change has arrived here since the search, unknown to the summary."""
+        member = self.site.member
+        searched = self._searched_from.index if self._searched_from else 0
+        return (
+            member is not None
+            and member.host.applied > searched
+            and last_work_index(member.host.ledger) > searched
+        )
 
     async def _authorise(self, plan: RepairPlan, approval: KeySignature) -> None:
         """Require the chosen history's kit, or one of its administrators.
