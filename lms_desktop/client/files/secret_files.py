@@ -7,6 +7,7 @@ one unasked, because the file may be the only copy.
 A file is recognised by its path and its hash, so another file that later takes its name is left alone.
 """
 
+import contextlib
 import hashlib
 import logging
 import os
@@ -86,6 +87,7 @@ def delete_secret_file(file: SecretFile) -> None:
     try:
         if _hash_file(file.path) == file.sha256:
             filesystem.remove(file.path)
+            _remove_empty_folders(file)
     except FileNotFoundError:
         return
     except OSError as error:
@@ -96,7 +98,17 @@ def delete_secret_file(file: SecretFile) -> None:
         ) from error
 
 
+def _remove_empty_folders(file: SecretFile) -> None:
+    """Remove the file's empty parents inside its export, because they are often named after students."""
+    with contextlib.suppress(OSError):  # A folder that is not empty stays.
+        for parent in file.path.parents:
+            if file.listed_path in parent.parents:
+                parent.rmdir()
+
+
 def _describe(path: Path, folder: Path | None) -> list[SecretFile]:
+    if not path.exists():  # The export was interrupted before it wrote this file.
+        return []
     if path.is_dir():
         return [file for child in path.iterdir() for file in _describe(child, folder or path)]
     listed_under = os.fsencode(folder.absolute()) if folder else b""

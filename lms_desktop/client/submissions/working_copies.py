@@ -340,13 +340,19 @@ def mark_exported(session: Session, contents: Iterable[tuple[Path, bytes]]) -> N
                     _record(folder, "exported", fingerprint)
 
 
-def export(session: Session, edited_files: Sequence[EditedFile], destination: Path) -> None:
-    """Copy edited files into a folder without overwriting anything. Raises FileWriteError."""
+def export(session: Session, edited_files: Sequence[EditedFile], destination: Path) -> list[Path]:
+    """Copy edited files into a folder without overwriting any, and return the copies.
+
+    Raises:
+        FileWriteError: A file cannot be read or written.
+    """
+    copies = []
     for file in edited_files:
         with disk_errors(file.path):
             data = filesystem.read(file.path)
-            write_file(unique_path(destination / file.name), data)
+            copies.append(write_file(unique_path(destination / file.name), data))
         mark_exported(session, [(file.path, hashlib.sha256(data).digest())])
+    return copies
 
 
 def delete(edited_files: Sequence[EditedFile]) -> None:

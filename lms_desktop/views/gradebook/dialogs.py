@@ -17,7 +17,7 @@ from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.exports import remember_printout
+from lms_desktop.client.exports import remember_export, remember_printout
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
@@ -273,7 +273,11 @@ class PasteGradesDialog(Dialog):
         self._session = context.session
         self._course = course
         self._summary = Banner()
-        self._preview = ImportPreview("paste_grades.preview", (_("Student"), _("Column"), _("Change")))
+        self._preview = ImportPreview(
+            "paste_grades.preview",
+            (_("Student"), _("Column"), _("Change")),
+            on_saved=lambda path: remember_export(context.session, path),
+        )
         hint = _(
             "Blank cells are ignored. To match rows by student, copy a column of names or usernames too."
         )

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.grading import grade_csv as api
 from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
@@ -45,7 +46,11 @@ class GradeImportDialog(Dialog):
         self.bar = named(QProgressBar(), "grade_import.progress", _("Import progress"))
         self.bar.setTextVisible(False)
         self.bar.hide()
-        self.lines = ImportPreview("grade_import.preview", (_("Student"), _("Row"), _("Points")))
+        self.lines = ImportPreview(
+            "grade_import.preview",
+            (_("Student"), _("Row"), _("Points")),
+            on_saved=lambda path: remember_export(context.session, path),
+        )
         hint = _("Blank cells are ignored. Grades are hidden from students until you release them.")
         self.add(self.summary, self.lines, label(hint, "muted", wrap=True))
         self.add_status(self.bar)

@@ -185,7 +185,12 @@ class ImportRosterDialog(Dialog):
         return options
 
     def _build_tabs(self) -> QTabWidget:
-        self._people = ImportPreview("import.preview", (_("Name"), _("Username"), _("Role")), 4)
+        self._people = ImportPreview(
+            "import.preview",
+            (_("Name"), _("Username"), _("Role")),
+            4,
+            on_saved=lambda path: remember_export(self._context.session, path),
+        )
         self._departed = PeoplePicker(
             "import.departed", _("Departed people"), _("Nobody has left the imported classes.")
         )

@@ -12,6 +12,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QListWidget, QWidget
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.open_files import probably_open
 from lms_desktop.client.files.secret_files import SecretFile, delete_secret_file, list_secret_files
@@ -294,7 +295,8 @@ class EditedFilesDialog(Dialog):
 
     async def _export(self, folder: Path) -> None:
         files = self._selected()
-        await asyncio.to_thread(working_copies.export, self._context.session, files, folder)
+        copies = await asyncio.to_thread(working_copies.export, self._context.session, files, folder)
+        await remember_export(self._context.session, *copies)
         self.error_banner.set_message(
             _("Saved a copy: {name}").format(name=summarize_names([file.name for file in files])), "success"
         )

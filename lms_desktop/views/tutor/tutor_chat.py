@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QMenu, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.messages import threads as threads_api
@@ -629,6 +630,7 @@ class TutorChatPage(Page):
         written = await conversations_api.export_conversation(
             self.session, conversation=self._chat.conversation, destination=path
         )
+        await remember_export(self.session, written)
         self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))
 
     def close_page(self) -> None:

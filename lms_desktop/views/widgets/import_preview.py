@@ -1,7 +1,7 @@
 """The preview that every import shows before it changes anything."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -29,13 +29,22 @@ class ImportPreview(QWidget):
     Args:
         columns: A title for each of `ImportRow.cells`. The first names the row.
         visible_rows: The table scrolls if there are more.
+        on_saved: Receives the path of each report that the user saves.
     """
 
-    def __init__(self, object_name: str, columns: Sequence[str], visible_rows: int = 7) -> None:
+    def __init__(
+        self,
+        object_name: str,
+        columns: Sequence[str],
+        visible_rows: int = 7,
+        *,
+        on_saved: Callable[[Path], Awaitable[None]] | None = None,
+    ) -> None:
         super().__init__()
         self.setObjectName(object_name)
         self.rows: list[ImportRow] = []
         self._visible_rows = visible_rows
+        self._on_saved = on_saved
         first, *others = (partial(_cell, index) for index in range(len(columns)))
         self.table: Table[ImportRow] = Table(
             f"{object_name}.rows",
@@ -92,9 +101,13 @@ class ImportPreview(QWidget):
         dialog = self.window()
         assert isinstance(dialog, Dialog)
         rows = ([column.text(row) for column in columns] for row in self.rows)
-        dialog.tasks.start(
-            save_csv(path, [column.title for column in columns], rows), on_error=dialog.show_error
-        )
+
+        async def save() -> None:
+            await save_csv(path, [column.title for column in columns], rows)
+            if self._on_saved is not None:
+                await self._on_saved(path)
+
+        dialog.tasks.start(save(), on_error=dialog.show_error)
 
 
 def _cell(index: int, row: ImportRow) -> str:

@@ -53,3 +53,23 @@ def test_a_large_export_is_listed_as_its_folder_and_displaces_no_single_file(tmp
     files = list_secret_files(tmp_path / "user")
     assert len(files) == MAX_FILES
     assert {file.listed_path for file in files} == {codes, folder}
+
+
+def test_interrupted_export_lists_the_files_that_it_wrote(tmp_path: Path) -> None:
+    essay = tmp_path / "essay.txt"
+    essay.touch()
+    remember_secret_file(tmp_path / "user", essay, tmp_path / "never written.csv")
+    assert [file.path for file in list_secret_files(tmp_path / "user")] == [essay]
+
+
+def test_deleting_an_export_removes_the_students_folders_that_it_empties(tmp_path: Path) -> None:
+    folder = tmp_path / "Essay"
+    for student in ("Ann", "Bo"):
+        (folder / student / "src").mkdir(parents=True)
+        (folder / student / "src" / "main.py").touch()
+    remember_secret_file(tmp_path / "user", folder)
+    comments = folder / "Bo" / "comments.txt"
+    comments.touch()
+    for file in list_secret_files(tmp_path / "user"):
+        delete_secret_file(file)
+    assert set(folder.rglob("*")) == {comments.parent, comments}

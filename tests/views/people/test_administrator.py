@@ -9,6 +9,7 @@ import pytest
 
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.files.secret_files import list_secret_files
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Role
 from lms_desktop.config import Provisioning
@@ -106,7 +107,7 @@ def test_csv_import_previews_invalid_rows_and_creates_invitations(ines: Actor, t
     assert [row.notes[0][:5] for row in ines.find("import.preview.rows").rows.rows] == ["Row 3", "Row 4"]
     ines.press("import.preview.save")
     ines.choose_file(report := tmp_path / "report.csv")
-    ines.wait_until(report.exists)
+    ines.wait_until(lambda: report in [file.path for file in list_secret_files(ines.page.session.user_data)])
     assert [report.read_text("utf-8").count(status) for status in ("Skipped", "Ready")] == [2, 2]
     ines.press("import.ok", settle=False)
     assert set(invitation_codes(ines)) == {"nils", "ada"}
