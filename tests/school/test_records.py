@@ -14,6 +14,7 @@ from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.gradebook.grade_transfers import TransferOffer
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
 from lms_desktop.school.grading import rewrap
+from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
@@ -323,3 +324,9 @@ def test_a_collected_attempt_keeps_the_uploads_of_its_checkpoint(
     author = classroom.instructor if is_collected else ann
     close_attempt(world.db, attempt, quiz, ann, 1, replace(context, author=author))
     assert bool(linked_blob_manifests(world.db)) == is_collected
+
+
+def test_a_type_with_one_version_keeps_no_other(classroom: Classroom) -> None:
+    command = RecordSave(ImportHistory.TYPE, classroom.course, None, None, 0, None, fake_encrypted_item())
+    saved = [classroom.world.accept(classroom.instructor, command) for _ in range(2)]
+    assert visible(classroom, ImportHistory, 0, history=True) == saved[1:]

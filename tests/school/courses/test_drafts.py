@@ -266,7 +266,8 @@ def test_erasing_an_item_erases_the_drafts_that_led_to_it(classroom: Classroom, 
     publish = AssignmentPublish(classroom.course, ESSAY, DraftReference(last, NONCE, bytes(32)))
     world.accept(MACHINE_A if is_scheduled else classroom.instructor, publish)
     entries = list(range(world.index - 3, world.index + 1))
-    world.accept(ADMIN, Purge((entries[1], entries[3]), "Asked for"))
+    world.accept(ADMIN, Purge((entries[1],), "Asked for"))
+    world.accept(ADMIN, Purge((entries[3],), "Asked for"))
     assert scheduled_erasures(world.db) == [entries[0], entries[2]]
     world.accept(MACHINE_A, Purge((entries[0], entries[2]), "Scheduled"))
     assert [row.draft for row in list_removed_drafts(world.db, classroom.course)] == [unrelated]

@@ -368,6 +368,7 @@ def test_an_instructor_erases_only_the_earlier_overrides_of_an_erased_student(cl
     waiting = add_override_to_purge(classroom, classroom.ann)
     for purge in (classmates, later, replace(own, proofs=()), replace(classmates, proofs=own.proofs)):
         assert world.reject(teacher, purge) is Outcome.NOT_ADMINISTRATOR
+    world.add_course(classroom.other_instructor)
     for author in (assistant, classroom.other_instructor):
         assert world.reject(author, own) is Outcome.NOT_ADMINISTRATOR
     world.accept(teacher, own)
