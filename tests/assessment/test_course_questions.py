@@ -219,7 +219,7 @@ def test_backup_questions_score_as_in_moodle(
     result, malformed = bank.questions
     assert result.item, result.notes
     assert percent(result.item, answer) == expected
-    assert (result.item.category, bank.random, malformed.item) == ("Unit", {"9": "2"}, None)
+    assert (result.item.category, bank.random, malformed.item) == ("Unit", {"9": ("2", False)}, None)
 
 
 def test_backup_gives_the_latest_version_that_is_not_a_draft() -> None:

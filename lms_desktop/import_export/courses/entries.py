@@ -130,6 +130,9 @@ class SourceItem:
         """Make the item a draft, because the export is too damaged to tell whether it was hidden."""
         self.keep_as_draft(_("Draft: the export is damaged, so it may have been hidden."))
 
+    def hold_for_changed_draw(self) -> None:
+        self.keep_as_draft(_("Draft: a random draw could not be reproduced."))
+
     def keep_as_draft(self, reason: str) -> None:
         self.draft_reason = self.draft_reason or reason
 

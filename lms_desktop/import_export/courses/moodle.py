@@ -16,6 +16,7 @@ from lms_desktop.i18n import _
 from lms_desktop.import_export.courses import moodle_grading
 from lms_desktop.import_export.courses.entries import SourceCourse, SourceFile, SourceItem, reporting_errors
 from lms_desktop.import_export.courses.model import Kind
+from lms_desktop.import_export.courses.moodle_draws import QuestionIndex
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import (
     EMPTY,
@@ -77,7 +78,7 @@ class _MoodleReader:
         self._section_keys: dict[str, str] = {}  # by section number
         self._subsections: dict[str, Element] = {}  # by the ID of the activity that stands for each
         self._activities = self._directories("activities")  # those not yet read
-        self._bank = moodle_grading.QuestionIndex()
+        self._bank = QuestionIndex()
 
     def read(self) -> SourceCourse:
         course = self._course
@@ -87,8 +88,9 @@ class _MoodleReader:
         self._read_files()
         with reporting_errors(course.reporter(_("Question bank"))):
             if "questions.xml" in self._package or "questions.xml" in self._package.rejected:
-                bank = read_backup_questions(self._package.read("questions.xml"), self._question_file)
-                course.questions, self._bank = bank.questions, moodle_grading.QuestionIndex(bank)
+                titles = {key: title for key, (_directory, title) in self._activities.items()}
+                bank = read_backup_questions(self._package.read("questions.xml"), self._question_file, titles)
+                course.questions, self._bank = bank.questions, QuestionIndex(bank)
         self._read_sections()
         while self._activities:
             parent = SourceItem("", Kind.SECTION, "")

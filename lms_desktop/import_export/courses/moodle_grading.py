@@ -1,6 +1,5 @@
 """Reads the settings of Moodle's assignments, forums, rubrics, quizzes and gradebook."""
 
-import json
 import re
 from collections.abc import Iterable
 from itertools import groupby
@@ -16,7 +15,7 @@ from lms_desktop.assessment.grading_scheme import (
     GradingScheme,
     ScaleStep,
 )
-from lms_desktop.assessment.quiz import QuizPlan, QuizSettings, in_category
+from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.entries import (
     SourceCourse,
@@ -24,6 +23,7 @@ from lms_desktop.import_export.courses.entries import (
     SourceItem,
     dropped_settings,
 )
+from lms_desktop.import_export.courses.moodle_draws import QuestionIndex
 from lms_desktop.import_export.courses.parsing import (
     EMPTY,
     child,
@@ -33,8 +33,6 @@ from lms_desktop.import_export.courses.parsing import (
     is_set,
     plain_text,
 )
-from lms_desktop.import_export.questions.moodle_backup import BackupQuestions
-from lms_desktop.import_export.questions.reader import QuizGroup
 from lms_desktop.import_export.questions.xml_tree import Element, child_text
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -51,68 +49,23 @@ _REVIEW_AFTER_CLOSE: Final = 0x10
 _OPEN_FORUM_MANUAL_GRADING: Final = 1  # From mod/hsuforum/lib.php.
 
 
-class QuestionIndex:
-    """Finds the questions of a quiz's slots."""
-
-    def __init__(self, bank: BackupQuestions | None = None) -> None:
-        self._bank = bank or BackupQuestions([], {}, {}, {}, set())
-        self._indexes = {
-            key: index for index, question in enumerate(self._bank.questions) for key in question.ids
-        }
-
-    def group(self, slot: Element) -> QuizGroup:
-        """Return the question or the random draw in a quiz slot. A missing question gives an empty draw."""
-        points = hundredths(slot, "maxmark") or hundredths(slot, "grade")
-        key = child_text(slot, "questionid") or child_text(slot, "question")
-        if condition := child_text(slot, "question_set_reference/filtercondition"):
-            return self._draw(points, *_read_filter(condition))
-        if key in self._bank.random:
-            tags = set(slot.xpath("tags/*/tagname/text()"))
-            is_recursive = child_text(slot, "includingsubcategories") != "0"
-            return self._draw(points, self._bank.random[key], is_recursive, tags)
-        index = self._indexes.get(key or f"entry:{child_text(slot, '*/questionbankentryid')}")
-        return QuizGroup((), 1, points, "") if index is None else QuizGroup((index,), None, points, "")
-
-    def _draw(self, points: int, category: str, is_recursive: bool, tags: set[str]) -> QuizGroup:
-        path = self._bank.categories.get(category)
-        pool = tuple(
-            index
-            for index, question in enumerate(self._bank.questions)
-            if question.item
-            and path is not None
-            and self._bank.withheld.isdisjoint(question.ids)
-            and (in_category(question.item, path) if is_recursive else question.item.category == path)
-            and tags <= {tag for key in question.ids for tag in self._bank.tags.get(key, ())}
-        )
-        return QuizGroup(pool, 1, points, path or "")
-
-
-def _read_filter(text: str) -> tuple[str, bool, set[str]]:
-    """Return a random slot's category, whether subcategories count, and its tags."""
-    condition = json.loads(text)
-    if "filter" not in condition:  # before Moodle 4.3
-        tags = {tag.partition(",")[2] for tag in condition.get("tags", ())}
-        return (
-            str(condition["questioncategoryid"]),
-            bool(int(condition.get("includingsubcategories") or 0)),
-            tags,
-        )
-    category = condition["filter"]["category"]
-    is_recursive = (category.get("filteroptions") or {}).get("includesubcategories") in (True, "1")
-    tags = set(map(str, condition["filter"].get("qtagids", {}).get("values", ())))
-    return str(category["values"][0]), is_recursive, tags
-
-
 def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> None:
     layout = {key: position for position, key in enumerate(child_text(quiz, "questions").split(","))}
     slots = sorted(  # Before Moodle 2.7, the quiz listed its questions' order.
         quiz.iterfind("question_instances/*"),
         key=lambda slot: integer(slot, "slot", layout.get(child_text(slot, "question"), 0)),
     )
+    problems: set[str] = set()
     entry.groups = [  # Consecutive random slots from one pool are one draw.
         replace(group, count=group.count and len(list(run)))
-        for group, run in groupby(map(questions.group, slots))
+        for group, run in groupby(questions.group(slot, problems) for slot in slots)
     ]
+    if problems and not any(group.questions for group in entry.groups):
+        entry.skip(*sorted(problems))
+        return
+    if problems:
+        entry.notes += sorted(problems)
+        entry.hold_for_changed_draw()
     points = hundredths(quiz, "grade")
     method = integer(quiz, "grademethod", _HIGHEST_ATTEMPT)
     review = _REVIEW_WHILE_OPEN | (_REVIEW_AFTER_CLOSE if points else 0)

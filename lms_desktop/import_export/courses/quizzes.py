@@ -147,6 +147,8 @@ class _QuizPlanner:
             draws = (draw for draw in entries if isinstance(draw, RandomDraw))
             taken = sum(min(draw.count, len(set(draw.items) & set(pool))) for draw in draws)
             count = min(group.count, len(pool) - taken)
+            if group.questions and count < group.count:
+                entry.hold_for_changed_draw()
             if count > 0:
                 entries.append(
                     RandomDraw(clean_title(group.title or entry.title), count, points[pool[0]], pool)

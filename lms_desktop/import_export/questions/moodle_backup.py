@@ -29,6 +29,7 @@ BackupFileFinder = Callable[[str, str, str, str], bytes | None]
 """Returns a file by its component, area, item ID and decoded path, such as "/a b.png"."""
 
 _FILES: Final = "@@PLUGINFILE@@"
+_MODULE_CONTEXT: Final = "70"  # From lib/accesslib.php.
 _FORMATS: Final = {"0": "moodle_auto_format", "2": "plain_text", "4": "markdown"}
 _SETTINGS: Final = (
     *("single", "shuffleanswers", "usecase"),
@@ -41,64 +42,103 @@ _TEXTS: Final = (
 )
 
 
+class DrawCandidate(NamedTuple):
+    """What a random draw's filters can ask about a question.
+
+    Attributes:
+        category_ids: Its category, and then that category's ancestors.
+        tags: Both the IDs and the names of its tags.
+    """
+
+    category_ids: tuple[str, ...]
+    tags: frozenset[str]
+    question_type: str
+
+
+class RandomQuestion(NamedTuple):
+    """A question of type "random", which stood for a draw before Moodle 4.0."""
+
+    category_id: str
+    includes_subcategories: bool
+
+
 class BackupQuestions(NamedTuple):
     """A backup's question bank.
 
     Attributes:
         questions: The latest version of each. Its `ids` are those of all versions, and "entry:ID".
         categories: Paths by category ID.
-        random: The category ID of each question of type "random", which stood for a draw before Moodle 4.0.
-        tags: The IDs and names of each question's tags, by its ID.
-        withheld: The IDs of hidden and draft questions, which Moodle never draws at random.
+        random: By question ID.
+        candidates: By index in `questions`. Hidden and draft questions are never drawn, so are absent.
     """
 
     questions: list[ConvertedItem]
     categories: dict[str, str]
-    random: dict[str, str]
-    tags: dict[str, tuple[str, ...]]
-    withheld: set[str]
+    random: dict[str, RandomQuestion]
+    candidates: dict[int, DrawCandidate]
 
 
-def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQuestions:
-    """Convert every question. Raises `InvalidItemError` if the XML is malformed outside the questions."""
+def read_backup_questions(
+    xml: bytes, find_file: BackupFileFinder, activity_titles: Mapping[str, str] | None = None
+) -> BackupQuestions:
+    """Convert every question.
+
+    Args:
+        activity_titles: By module ID. The title of a bank or quiz starts the paths of its categories.
+
+    Raises:
+        InvalidItemError: The XML is malformed outside the questions.
+    """
     text = re.sub(r"<question>\d+</question>|\$@NULL@\$", "", xml.decode("utf-8-sig", "replace"))
     root = parse_questions(text, "question")
     categories = {category.get("id"): category for category in root.iter("question_category")}
     sources = {question.get("id"): child_text(question, "questiontext") for question in root.iter("question")}
-    bank = BackupQuestions([], {key: _category_path(key, categories) for key in categories}, {}, {}, set())
+    bank = BackupQuestions([], {}, {}, {})
 
     def find(url: str) -> bytes | None:
         match = re.match(rf"{_FILES}/(\w+)/(\w+)/(\w+)(/[^?]*)", url)
         return find_file(match[1], match[2], match[3], unquote(match[4])) if match else None
 
     for key, category in categories.items():
+        ancestry = _ancestry(key, categories)
+        category_ids = tuple(ancestry)
+        bank.categories[key] = _category_path(list(ancestry.values()), activity_titles or {})
         for entry in category.xpath("questions/question | */question_bank_entry[.//question]"):
             versions = entry.xpath("descendant-or-self::question[parent::questions]")
             question = max(versions, key=_version_rank)
             ids = [version.get("id", "") for version in versions]
             ids += [f"entry:{entry.get('id')}"] * (entry is not question)
             if child_text(question, "qtype") == "random":
-                bank.random.update(dict.fromkeys(ids, key))
+                draw = RandomQuestion(key, child_text(question, "questiontext", "0") != "0")
+                bank.random.update(dict.fromkeys(ids, draw))
             elif child_text(question, "parent", "0") == "0":
                 name = child_text(question, "name", question.get("title") or ids[-1])
                 result = convert_item(name, partial(_read, question, sources, bank.categories[key]), find)
+                if not all(version.xpath("hidden = 1 or ../../status != 'ready'") for version in versions):
+                    tags = frozenset(map(str, question.xpath("tags/tag/@id | tags/tag/name/text()")))
+                    candidate = DrawCandidate(category_ids, tags, child_text(question, "qtype"))
+                    bank.candidates[len(bank.questions)] = candidate
                 bank.questions.append(result._replace(ids=tuple(ids)))
-                if all(version.xpath("hidden = 1 or ../../status != 'ready'") for version in versions):
-                    bank.withheld.update(ids)
-                bank.tags[question.get("id", "")] = tuple(
-                    map(str, question.xpath("tags/tag/@id | tags/tag/name/text()"))
-                )
     return bank
 
 
-def _category_path(key: str, categories: Mapping[str, Element]) -> str:
-    names: dict[str, str] = {}
-    while key in categories and key not in names:
-        name = child_text(categories[key], "name")
-        parent = child_text(categories[key], "parent", "0")
-        names[key] = "" if (name, parent) == ("top", "0") else name.replace("/", "\N{DIVISION SLASH}")
-        key = parent
-    return normalise_category("/".join(reversed(names.values())))
+def _ancestry(key: str, categories: Mapping[str, Element]) -> dict[str, Element]:
+    """Return a category and then its ancestors, by ID."""
+    ancestry: dict[str, Element] = {}
+    while key in categories and key not in ancestry:
+        ancestry[key] = categories[key]
+        key = child_text(categories[key], "parent", "0")
+    return ancestry
+
+
+def _category_path(ancestry: list[Element], activity_titles: Mapping[str, str]) -> str:
+    root = ancestry[-1]
+    names = [child_text(category, "name") for category in reversed(ancestry)]
+    if names[0] == "top" and child_text(root, "parent", "0") == "0":
+        del names[0]
+    if child_text(root, "contextlevel") == _MODULE_CONTEXT:
+        names.insert(0, activity_titles.get(child_text(root, "contextinstanceid"), ""))
+    return normalise_category("/".join(name.replace("/", "\N{DIVISION SLASH}") for name in names))
 
 
 def _version_rank(question: Element) -> tuple[bool, float]:
