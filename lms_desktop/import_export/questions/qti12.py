@@ -7,6 +7,7 @@ import operator
 import re
 from collections.abc import Callable
 from fractions import Fraction
+from functools import cached_property
 from html import escape
 from typing import Final, Literal
 
@@ -32,11 +33,18 @@ from lms_desktop.import_export.questions.conversion import (
     unsupported,
 )
 from lms_desktop.import_export.questions.html_text import TextImporter, text_to_html
+from lms_desktop.import_export.questions.qti12_dialects import (
+    declared_type,
+    declares_automatic_marking,
+    qti_metadata,
+    standardise_item,
+)
 from lms_desktop.import_export.questions.qti_scoring import (
     Interaction,
     Selection,
     derive_item,
     note_lost_feedback,
+    without_marking,
 )
 from lms_desktop.import_export.questions.xml_tree import Element, child_text, inner_html, require_well_formed
 
@@ -63,18 +71,25 @@ _CANVAS_KINDS: Final[dict[str, Literal["single", "multiple", "text", "number"]]]
     "fill_in_multiple_blanks_question": "text",
     "numerical_question": "number",
 }
-_UNSCORED: Final[dict[str, AnyBody]] = {
+_UNSCORED: Final[dict[str, Essay | FileUpload | TextOnly]] = {
     "essay_question": Essay(),
     "cc.essay.v0p1": Essay(),
     "file_upload_question": FileUpload(),
+    "File Upload": FileUpload(),
+    "assFileUpload": FileUpload(),
     "text_only_question": TextOnly(),
 }
+_NAMED_BLANKS: Final = (
+    *("fill_in_multiple_blanks_question", "multiple_dropdowns_question"),  # Canvas
+    *("Fill in the Blank Plus", "Jumbled Sentence"),  # Blackboard
+)
 _CERTAINLY_HTML: Final = re.compile(r"\A\s*<(p|div)[ >].*</(p|div|[ou]l|table)>|<math xmlns=", re.DOTALL)
 
 
 def read_qti12_item(item: Element, texts: TextImporter) -> QuizItem:
     require_well_formed(item)
     _correct_text_types(item)
+    standardise_item(item, texts.notes)
     return _Qti12Parser(item, texts).read()
 
 
@@ -92,16 +107,14 @@ def _correct_text_types(item: Element) -> None:
             element.set("texttype", "text/html" if _CERTAINLY_HTML.search(text) else "")
 
 
-def qti_metadata(element: Element, name: str) -> str:
-    path = "string((qtimetadata | itemmetadata/qtimetadata)/*[normalize-space(fieldlabel)=$name]/fieldentry)"
-    return str(element.xpath(path, name=name)).strip()
-
-
 class _Qti12Parser:
     def __init__(self, item: Element, texts: TextImporter) -> None:
         self._item = item
         self._texts = texts
         self._type = qti_metadata(item, "question_type")
+        self._is_all_or_nothing = item.xpath(
+            "normalize-space(.//*[fieldlabel = 'scoring_algorithm']/fieldentry) = 'AllOrNothing'"
+        )
         self._conditions = item.xpath("resprocessing[1]/respcondition")
         variables = item.xpath("resprocessing[1]//decvar[@varname='SCORE']") or item.findall(".//decvar")
         self._variable = dict(variables[0].attrib) if variables else {}
@@ -109,7 +122,8 @@ class _Qti12Parser:
             element.get("ident"): texts.convert(_html(element)) for element in item.findall("itemfeedback")
         }
         self._inputs = item.xpath(
-            "presentation//*[starts-with(name(), 'response_')][not(self::response_label | self::response_na)]"
+            "presentation//*[starts-with(name(), 'response_')]"
+            "[not(self::response_label | self::response_na | self::response_extension)]"
         )
         self._label_texts = {
             label.get("ident"): child_text(label, ".//mattext") for label in item.iter("response_label")
@@ -175,7 +189,12 @@ class _Qti12Parser:
         distractors = set(items.values()).difference([""], *(category.items for category in categories))
         return QuizItem(
             convert(_html(self._item.find("presentation"), dict.fromkeys(self._inputs, ""))),
-            Categorisation(tuple(categories), tuple(sorted(distractors)), by_category=True),
+            Categorisation(
+                tuple(categories),
+                tuple(sorted(distractors)),
+                by_category=True,
+                all_or_nothing=self._is_all_or_nothing,
+            ),
         )
 
     def _first_variant(self) -> QuizItem:
@@ -203,18 +222,34 @@ class _Qti12Parser:
         return item
 
     def _unscored_body(self) -> AnyBody | None:
-        kind = self._type or qti_metadata(self._item, "cc_profile")
-        if self._type or kind in _UNSCORED:
-            return _UNSCORED.get(kind)
+        """Return the body of a text or of a question that is graded by hand. None for any other item."""
+        kind = self._type or declared_type(self._item)
+        tests = self._item.xpath("resprocessing//conditionvar//*[@respident]")
+        body = _UNSCORED.get(kind)
+        if body is None and not self._type:
+            body = self._unscored_by_inputs(has_key=bool(tests))
+        if body is None:
+            return None
+        if isinstance(body, Essay):  # Brightspace's model answer
+            body = Essay(self._texts.convert(_html(self._item.find("answer_key"))))
+        if tests or declares_automatic_marking(self._item):
+            keys = [
+                child_text(test, ".")
+                for element in self._inputs
+                for test in self._find_tests(element.get("ident", ""))[1]
+            ]
+            if isinstance(body, TextOnly) and kind:
+                raise unsupported(kind)
+            return without_marking(body, keys, self._texts)
+        return body
+
+    def _unscored_by_inputs(self, *, has_key: bool) -> Essay | TextOnly | None:
         if not self._inputs:
             return TextOnly()
-        if len(self._inputs) == 1 and (field := self._inputs[0].find("render_fib")) is not None:
-            has_key = bool(self._item.xpath("resprocessing//conditionvar//*[@respident]"))
-            if not has_key or int(field.get("rows") or 1) > 1:
-                if has_key:
-                    self._texts.notes.append(_("It became an essay, which is graded by hand."))
-                return Essay()
-        return None
+        field = self._inputs[0].find("render_fib")
+        if len(self._inputs) > 1 or field is None:
+            return None
+        return Essay() if not has_key or int(field.get("rows") or 1) > 1 else None
 
     def _interaction(self, element: Element) -> Interaction:
         _require_supported_input(element)
@@ -280,7 +315,7 @@ class _Qti12Parser:
     def _text(self) -> str:
         """Return the question text, with a marker for each input unless there is just one at the end."""
         presentation = self._item.find("presentation")
-        has_named_blanks = self._type in ("fill_in_multiple_blanks_question", "multiple_dropdowns_question")
+        has_named_blanks = (self._type or declared_type(self._item)) in _NAMED_BLANKS
         markers = {element: blank_marker(number) for number, element in enumerate(self._inputs, 1)}
         html = _html(presentation, dict.fromkeys(markers, ""))
         if self._type == "matching_question":
@@ -295,7 +330,7 @@ class _Qti12Parser:
                 )
                 name = next(filter(html.__contains__, names), "")
                 html = html.replace(name, marker, 1) if name else f"{html}<p>{_html(element)} {marker}</p>"
-        elif len(markers) > 1:
+        elif len(markers) > 1 or any(map(_is_within_text, markers)):
             html = _html(
                 presentation, {element: f" {_html(element)} {marker} " for element, marker in markers.items()}
             )
@@ -318,10 +353,7 @@ class _Qti12Parser:
                 if condition.get("continue", "Yes" if len(self._parts) > 1 else "No").lower() == "no":
                     break
         if self._type:
-            score = Fraction(
-                sum(_canvas_score(part, responses[name]) for name, part in self._parts.items()),
-                len(responses),
-            )
+            score = self._canvas_share(responses)
             shown = [name for name in shown if name not in ("correct_fb", "general_incorrect_fb")]
             shown.append("correct_fb" if score == 1 else "general_incorrect_fb")
         else:
@@ -331,6 +363,29 @@ class _Qti12Parser:
                 )
         shown += self._item.xpath("itemfeedback[solution]/@ident")
         return score, [self._feedback[name] for name in shown if self._feedback.get(name)]
+
+    def _canvas_share(self, responses: dict[str, Selection]) -> Fraction:
+        """Return the share of the points that Canvas gives, from 0 to 1."""
+        if self._option_points:
+            chosen = (option for selection in responses.values() for option in selection)
+            points = sum(self._option_points.get(option, 0) for option in chosen)
+            return points / max(self._option_points.values())
+        earned = sum(_canvas_score(part, responses[name]) for name, part in self._parts.items())
+        share = Fraction(earned, len(responses))
+        return Fraction(share == 1) if self._is_all_or_nothing else share
+
+    @cached_property
+    def _option_points(self) -> dict[str, Fraction]:
+        """The points of each rewarded option, if a New Quizzes question varies its points by answer."""
+        if self._type != "multiple_choice_question":
+            return {}
+        points = {}
+        for condition in self._conditions:
+            award = self._apply(condition, Fraction(0))
+            if award > 0:
+                for test in condition.xpath("conditionvar//varequal[not(ancestor::not)]"):
+                    points[child_text(test, ".")] = award
+        return points if len(set(points.values())) > 1 else {}
 
     def _apply(self, condition: Element, score: Fraction) -> Fraction:
         for change in condition.findall("setvar"):
@@ -389,6 +444,13 @@ class _Qti12Parser:
 
     def _part(self, test: Element) -> Interaction | None:
         return self._parts.get(test.get("respident") if len(self._parts) > 1 else next(iter(self._parts)))
+
+
+def _is_within_text(element: Element) -> bool:
+    """Return whether an input is a blank after which the question's text goes on."""
+    following = element.xpath("ancestor-or-self::*[ancestor::presentation]/following-sibling::*//mattext")
+    is_blank = element.tag != "response_lid" and element.get("rcardinality") != "Multiple"
+    return is_blank and any(text.xpath("normalize-space()") for text in following)
 
 
 def _require_supported_input(element: Element) -> None:
@@ -500,11 +562,7 @@ def _html(element: Element, replacements: dict[Element, str] | None = None) -> s
                 else text_to_html(text.strip(), guess=not media_type) + " "
             )
         elif child.tag == "matimage":
-            if (
-                url := f"data:;base64,{child.text}"
-                if child_text(child, ".")
-                else child.get("uri") or child.get("entityref")
-            ):
+            if url := _image_url(child):
                 parts.append(f'<img src="{escape(url)}">')
         elif child.tag in ("mataudio", "matvideo", "matapplet", "matapplication"):
             parts.append("<object></object>")
@@ -519,6 +577,13 @@ def _html(element: Element, replacements: dict[Element, str] | None = None) -> s
         elif child.tag != "altmaterial":
             parts.append(_html(child, replacements))
     return "".join(parts)
+
+
+def _image_url(image: Element) -> str:
+    content = child_text(image, ".")
+    if content and "." not in content:  # Brightspace puts a file name where others embed Base64.
+        return f"data:;base64,{content}"
+    return str(image.get("uri") or image.get("entityref") or content).replace("\\", "/")
 
 
 def _category(item: Element) -> str:

@@ -28,6 +28,7 @@ from lms_desktop.import_export.questions.qti_scoring import (
     Selection,
     derive_item,
     note_lost_feedback,
+    without_marking,
 )
 from lms_desktop.import_export.questions.xml_tree import Element, child_text, inner_html, require_well_formed
 
@@ -66,9 +67,7 @@ class _Qti21Parser:
         feedback = [text for _condition, text in self._feedback]
         declared = sum(self._processor.variables.get("MAXSCORE", ()))
         if tags in ([], ["extendedTextInteraction"], ["uploadInteraction"]):
-            body: AnyBody = TextOnly()
-            if tags:
-                body = (FileUpload if tags == ["uploadInteraction"] else Essay)(self._staff_notes)
+            body = self._unscored_body(tags)
             result = QuizItem(
                 self._text([]), body, feedback="\n\n".join(dict.fromkeys(filter(None, feedback)))
             )
@@ -82,6 +81,8 @@ class _Qti21Parser:
                 else list(map(self._interaction, inputs))
             )
             result, best = derive_item(self._text(inputs), parts, self._process, texts)
+            if self._processor.rules_omit_score:
+                texts.notes.append(_("Its scoring rules award no points, so its stated answer is used."))
         note_lost_feedback(result, [*feedback, self._staff_notes], texts)
         name = self._item.get("title", "")
         return replace(
@@ -90,6 +91,14 @@ class _Qti21Parser:
             points=to_hundredths(Fraction(declared or best), texts),
             name="" if name.isdigit() else name,
         )
+
+    def _unscored_body(self, tags: list[str]) -> AnyBody:
+        body: Essay | FileUpload | TextOnly = TextOnly()
+        if tags:
+            body = (FileUpload if tags == ["uploadInteraction"] else Essay)(self._staff_notes)
+        keys = [key for element in self._item.findall("responseDeclaration") for key in _correct(element)]
+        comparisons = self._item.xpath("responseProcessing//stringMatch | responseProcessing//patternMatch")
+        return without_marking(body, keys, self._texts) if any(keys) or comparisons else body
 
     def _take(self, element: Element) -> str:
         """Convert an element's content and remove it from the question."""

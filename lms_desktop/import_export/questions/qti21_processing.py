@@ -85,7 +85,11 @@ def rounded_range(test: Element, value: Fraction) -> NumericAnswer:
 
 
 class Qti21Processor:
-    """Evaluates one item. Anything that it does not implement raises `InvalidItemError`."""
+    """Evaluates one item. Anything that it does not implement raises `InvalidItemError`.
+
+    Attributes:
+        rules_omit_score: The item has rules, but none sets SCORE. Its declared key gives the score instead.
+    """
 
     def __init__(self, item: Element) -> None:
         self.declarations = {
@@ -93,6 +97,8 @@ class Qti21Processor:
             for element in item.xpath("responseDeclaration | outcomeDeclaration")
         }
         self._rules = item.xpath("responseProcessing/*")
+        sets_score = item.find("responseProcessing//setOutcomeValue[@identifier='SCORE']") is not None
+        self.rules_omit_score = bool(self._rules) and not sets_score
         self._template = item.xpath("string(responseProcessing/@template)")
         self._defaults = {
             name: self._declared(name, "defaultValue")
@@ -109,8 +115,8 @@ class Qti21Processor:
             self.variables[name] = tuple(
                 typed_value(value, self.declarations[name].get("baseType")) for value in values
             )
-        if self._rules:
-            self._execute(self._rules)
+        self._execute(self._rules)
+        if self._rules and not self.rules_omit_score:
             return Fraction(sum(self.variables.get("SCORE", ())))
         if self._template and not re.search(r"(match_correct|map_response)(\.xml)?$", self._template):
             raise unsupported(self._template)

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.prompts import MAX_PARTS, Response
+from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     Evaluation,
@@ -26,11 +27,14 @@ from lms_desktop.assessment.types.base import (
     require_correct_answer,
 )
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, Blank, FillInBlanks
+from lms_desktop.assessment.types.essay import Essay
+from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice, balanced_credits
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, exact_number
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.conversion import decimal_question, map_numeric, unsupported
@@ -212,12 +216,18 @@ class _Prober:
 
     def _numeric(self, index: int) -> Numeric:
         answers: list[NumericAnswer] = []
-        for answer in sorted(self._interactions[index].ranges, key=lambda answer: -answer.margin):
+        part = self._interactions[index]
+        # Students are shown the stated key, so a range with another middle cannot replace it.
+        middles = {exact_number(answer.value) for answer in part.ranges if answer.margin}
+        off_centre = {exact_number(key) for key in part.correct if key} - middles
+        for answer in sorted(part.ranges, key=lambda answer: -answer.margin):
             measured = self._answer(index, (_point(answer, Fraction(999, 1000)),))
             ends = (Response(0, (_point(answer, step),)) for step in (-1, 0, 1))
             expected = Evaluation(credit_fraction(measured.credit), (measured.feedback,))
-            if any(Numeric(tuple(answers)).evaluate(end) != expected for end in ends):
+            is_covered = all(Numeric(tuple(answers)).evaluate(end) == expected for end in ends)
+            if not is_covered or exact_number(answer.value) in off_centre:
                 answers.insert(0, replace(answer, credit=measured.credit, feedback=measured.feedback))
+                off_centre.discard(exact_number(answer.value))
         return decimal_question(dict.fromkeys(answers))
 
     def blanks(self) -> FillInBlanks:
@@ -282,6 +292,25 @@ def _as_true_false(body: AnyBody) -> AnyBody:
         if (false.text.lower(), true.text.lower()) == ("false", "true"):
             return TrueFalse(true.credit > 0, true.feedback, false.feedback)
     return body
+
+
+def without_marking(body: Essay | FileUpload | TextOnly, keys: Iterable[str], texts: TextImporter) -> AnyBody:
+    """Note that an item loses its automatic marking, and return its body with `keys` in the grading notes.
+
+    Raises:
+        InvalidItemError: Students would have nowhere to answer.
+    """
+    if isinstance(body, TextOnly):
+        raise InvalidItemError(
+            _("It has an answer key but no answer field"), hint=_("Rewrite the question in the editor.")
+        )
+    texts.notes.append(
+        _("It became an essay, which is graded by hand.")
+        if isinstance(body, Essay)
+        else _("Uploaded files are graded by hand.")
+    )
+    paragraphs = dict.fromkeys([body.grading_notes, *map(literal_text, keys)])
+    return replace(body, grading_notes="\n\n".join(filter(None, paragraphs)))
 
 
 def note_lost_feedback(item: QuizItem, feedback: Iterable[str], texts: TextImporter) -> None:
