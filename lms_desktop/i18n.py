@@ -113,6 +113,14 @@ def set_regional_separators(language: str, decimal: str, group: str) -> None:
     _active = replace(_active, separators=(decimal, group) if is_active else None)
 
 
+def english_language_name(code: str) -> str:
+    """Return the English name for an ISO 639 code, such as "Spanish" for "es", or else the code."""
+    _load_babel()
+    from babel import Locale
+
+    return str(Locale("en").languages.get(code, code))
+
+
 def decimal_separator() -> str:
     """Return the decimal separator of the active language."""
     if separators := _language().separators:

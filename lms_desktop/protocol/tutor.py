@@ -378,6 +378,7 @@ class RelevanceReason(StrEnum):
     QUESTION_DRAFT = "question_draft"  # the text is a quiz question about the only source
 
     UNSURE = "unsure"
+    ONLY_MATCH = "only_match"  # like `UNSURE`, but confirming the question would show no further passage
     OFF_TOPIC = "off_topic"
     NOT_IN_MATERIAL = "not_in_material"
     ABOUT_TUTOR = "to_the_tutor"  # about the tutor and its rules

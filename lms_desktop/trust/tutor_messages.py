@@ -25,6 +25,8 @@ MAX_HISTORY_TURNS: Final = 6
 MAX_ANSWER_LENGTH: Final = 4_000
 MAX_REASON_LENGTH: Final = 300
 MAX_SOURCES: Final = 8
+MAX_PASSAGE_LENGTH: Final = 1_600
+"""Maximum characters of Markdown in a quoted passage."""
 MAX_MISSING_WORDS: Final = 8
 MAX_MISSING_WORD_LENGTH: Final = 50
 MAX_UNSUPPORTED_SPANS: Final = 64
@@ -153,15 +155,17 @@ class QuotedPassage(Record):
     Attributes:
         document: ID of the material or assignment.
         page: One-based page in the attachment with index `file`, or 0 for the document's own text.
-        start_ms: For subtitles, the offset in the recording at which the quote starts.
+        start_ms: For subtitles, the offset in the recording at which the answer starts.
+        emphasis: The (start, end) character span of `quote` that best matches the question, if any.
     """
 
     document: Number
     page: Annotated[int, Meta(ge=0, le=100_000)]
-    quote: Annotated[str, Meta(max_length=800)]
+    quote: Annotated[str, Meta(max_length=MAX_PASSAGE_LENGTH)]
     score: SimilarityScore
     file: FileIndex = 0
     start_ms: MediaOffset | None = None
+    emphasis: tuple[Count, Count] | None = None
 
 
 def extractive_answer(sources: Sequence[QuotedPassage]) -> str:

@@ -1,7 +1,7 @@
 """Finds something new to show a student who still does not understand an answer.
 
 Nodes keep no state per conversation, so a topic's alternatives form a fixed sequence, and the number of
-requests in a row selects one: an example, other passages, and last the answer's key sentence on its own.
+requests in a row selects one: an example, other passages, and last the answer's best sentence on its own.
 On a page that declares roles, the sequence is the worked examples of the answer's section.
 """
 
@@ -15,7 +15,6 @@ from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.trust.tutor_messages import MAX_SOURCES, QuotedPassage
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.key_sentences import contains_text, key_sentences
 from lms_desktop.tutor.retrieval.search import (
     Hit,
     quotable_sentences,
@@ -23,7 +22,7 @@ from lms_desktop.tutor.retrieval.search import (
     score_passage,
     select_quotes,
 )
-from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
+from lms_desktop.tutor.retrieval.text_analysis import contains_text, content_words, detect_language
 from lms_desktop.tutor.task_hints import find_worked_example
 
 MAX_REPHRASINGS: Final = 4
@@ -34,7 +33,7 @@ request.
 """
 # An alternative needs this share of the best sentence's cosine. Anything lower is about something else.
 _SIMILARITY_RATIO: Final = 0.75
-_SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer key sentence would only repeat it
+_SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer best sentence would only repeat it
 
 
 def find_section_example(
@@ -155,9 +154,11 @@ def find_alternative(
         by_passage = {hit.passage: hit for hit in hits}
         hits = [by_passage[hit.passage] for hit in answer_hits if hit.passage in by_passage]
     alternatives += islice(_unseen_passages(hits, shown, min_score), MAX_REPHRASINGS - 1 - len(alternatives))
-    for key_sentence in key_sentences(answer_hits, max_chars=0):
-        if len(key_sentence.quote) <= _SHORTER_RATIO * len(quoted[0].quote):
-            alternatives.append(key_sentence)
+    if quoted and quotable_sentences(passage := answer_hits[0].passage):
+        sentence = passage.quote(*passage.sentences[answer_hits[0].best_sentence], quoted[0].score)
+        is_prose = not sentence.quote.startswith(("```", "|"))  # one line of code or a table explains nothing
+        if is_prose and len(sentence.quote) <= _SHORTER_RATIO * len(quoted[0].quote):
+            alternatives.append(sentence)
     shown_since = " ".join(answers[topic_turn + 1 :])
     remaining = alternatives[rephrasings - 1 :]
     return next((source for source in remaining if not contains_text(shown_since, source.quote)), None)

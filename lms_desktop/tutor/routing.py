@@ -12,18 +12,17 @@ from msgspec.structs import replace
 from lms_desktop.protocol.tutor import (
     RECORD_LOOKUP_REASONS,
     AuthorisedQuestion,
-    RelevanceChecked,
     RelevanceReason,
 )
 from lms_desktop.text.tracebacks import Traceback, find_traceback
 from lms_desktop.trust.tutor_messages import MAX_MISSING_WORDS, AnswerStatus
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier, classify_questions
-from lms_desktop.tutor.relevance.coverage import check_coverage, is_answered_by_materials, is_short
+from lms_desktop.tutor.relevance.coverage import check_coverage, offer_closest_passage
 from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH, Evidence, find_evidence
 from lms_desktop.tutor.retrieval.glossary import find_definitions
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.reranker import Calibration, Reranker
+from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.retrieval.search import retrieve, score_passage
 from lms_desktop.tutor.retrieval.text_analysis import refers_back
 from lms_desktop.tutor.retrieval.vocabulary import (
@@ -151,9 +150,9 @@ class QuestionRouter:
             self.reranker is None or evidence.logit is None or evidence.is_certain(self.reranker.calibration)
         ):
             return ()
-        # Follow-ups and long questions use everyday words, as in "the lake that looks like a banana".
-        is_query = is_short(request.text) and not (request.history and refers_back(request.text))
-        min_importance = KEY_WORD_IMPORTANCE if is_query else TOPIC_IMPORTANCE
+        # Follow-ups use everyday words, as in "is that the one that looks like a banana".
+        is_follow_up = request.history and refers_back(request.text)
+        min_importance = TOPIC_IMPORTANCE if is_follow_up else KEY_WORD_IMPORTANCE
         return self._vocabulary(request).find_missing(request.text, self.classifier.encoder, min_importance)
 
     def _find_respelt_words(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> tuple[str, ...]:
@@ -165,15 +164,6 @@ class QuestionRouter:
             return ()
         min_importance = 0.0 if self._find_respelt_definitions(request, request.text) else TOPIC_IMPORTANCE
         return self._vocabulary(request).find_respelt(request.text, self.classifier.encoder, min_importance)
-
-    def _misses_topic(
-        self, request: AuthorisedQuestion, evidence: Evidence, calibration: Calibration
-    ) -> bool:
-        """Return whether an uncertain answer lacks the question's topic, though the course has its words."""
-        if evidence.logit is None or evidence.is_certain(calibration) or not is_short(request.text):
-            return False
-        answer = Vocabulary(hit.passage.text for hit in evidence.hits[:1])
-        return bool(answer.find_missing(request.text, self.classifier.encoder, TOPIC_IMPORTANCE))
 
     def _starts_new_topic(self, request: AuthorisedQuestion, result: Classification) -> bool:
         """Return whether a message in a conversation must be judged as if it were the first.
@@ -211,7 +201,7 @@ class QuestionRouter:
         result = routed.classification
         decision = routed.classification.decision
         if decision.reason in _DECLINED_FOR_TOPIC and self._find_respelt_definitions(request, request.text):
-            decision = replace(decision, verdict=AnswerStatus.BORDERLINE, reason=RelevanceReason.UNSURE)
+            decision = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.WEAK_MATCH)
         is_lookup = decision.reason in RECORD_LOOKUP_REASONS
         if request.attached_text or not (is_lookup or decision.reason in _ABOUT_A_TOPIC):
             return routed
@@ -220,37 +210,12 @@ class QuestionRouter:
         evidence = self.search(request, result)
         if not is_lookup:
             routed = routed._replace(missing_words=self._find_missing_words(request, evidence))
-        if self.reranker is None:
-            return routed._replace(evidence=evidence)
-        calibration = self.reranker.calibration
-        if is_lookup:
-            names_assignment = decision.nearest is None or decision.nearest.document in self.tasks
-            if not names_assignment and is_answered_by_materials(request, decision, evidence, calibration):
-                decision = replace(decision, reason=RelevanceReason.ON_TOPIC)
-        elif decision.reason in _NEEDS_EVIDENCE:
-            decision = self._check_coverage(request, decision, evidence, calibration, routed.missing_words)
+        if self.reranker is not None and decision.reason in _NEEDS_EVIDENCE:
+            decision = check_coverage(
+                decision, evidence, self.reranker.calibration, has_missing_words=bool(routed.missing_words)
+            )
+        decision = offer_closest_passage(decision, evidence)
         return routed._replace(classification=result._replace(decision=decision), evidence=evidence)
-
-    def _check_coverage(
-        self,
-        request: AuthorisedQuestion,
-        decision: RelevanceChecked,
-        evidence: Evidence,
-        calibration: Calibration,
-        missing_words: Sequence[str],
-    ) -> RelevanceChecked:
-        revised = check_coverage(
-            request.text, decision, evidence, calibration, has_missing_words=bool(missing_words)
-        )
-        if revised.reason == RelevanceReason.ON_TOPIC and self._misses_topic(request, evidence, calibration):
-            return replace(revised, reason=RelevanceReason.WEAK_MATCH)
-        if (
-            request.confirmed
-            and revised.verdict is not AnswerStatus.ANSWERED
-            and revised.reason != decision.reason
-        ):
-            return replace(revised, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.CONFIRMED)
-        return revised
 
     def _route_turn(
         self, request: AuthorisedQuestion, result: Classification, previous: RoutedQuestion | None

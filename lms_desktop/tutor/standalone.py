@@ -66,13 +66,15 @@ class TrialError(Exception):
 class Quote:
     """A verbatim quote. `document` is a relative path; `page` is 1-based, or 0 for the file name.
 
-    For subtitles, `time` is the position in the recording, such as "12:34".
+    For subtitles, `time` is the position in the recording, such as "12:34". `best_sentence` is the part
+    of `quote` that apps show in bold, if any.
     """
 
     document: str
     page: int
     quote: str
     time: str = ""
+    best_sentence: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -332,6 +334,7 @@ class Trial:
                     source.page,
                     source.quote,
                     "" if source.start_ms is None else format_offset(source.start_ms),
+                    source.quote[slice(*source.emphasis)] if source.emphasis else "",
                 )
                 for source in sources
             ),

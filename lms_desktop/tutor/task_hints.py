@@ -26,7 +26,6 @@ from lms_desktop.tutor.retrieval.search import (
     Hit,
     retrieve,
     select_quotes,
-    truncate_quote,
 )
 from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
 
@@ -193,7 +192,7 @@ def find_worked_example(hits: Sequence[Hit]) -> QuotedPassage | None:
 
 def quote_task(task: Task) -> QuotedPassage:
     """Return a task's text as a source, truncated to the maximum quote length."""
-    layout = excerpt(task.layout or task.text, task.text, 0, len(truncate_quote(task.text)))
+    layout = excerpt(task.layout or task.text, task.text, 0, len(_truncate(task.text)))
     return QuotedPassage(task.document, task.page, to_markdown(layout), 1000, task.file)
 
 
@@ -201,5 +200,13 @@ def _quote_from(hit: Hit, start: int) -> QuotedPassage:
     """Quote as many whole sentences as fit, starting at offset `start`."""
     passage = hit.passage
     ends = [end for _, end in passage.sentences if start < end <= start + MAX_QUOTE_CHARS]
-    end = start + len(truncate_quote(passage.text[start : max(ends, default=None)]))
+    end = start + len(_truncate(passage.text[start : max(ends, default=None)]))
     return passage.quote(start, end, round(hit.score * 1000))
+
+
+def _truncate(text: str) -> str:
+    """Truncate text to `MAX_QUOTE_CHARS`, at a word boundary if possible."""
+    if len(text) <= MAX_QUOTE_CHARS:
+        return text
+    head, space, _ = text[: MAX_QUOTE_CHARS + 1].rpartition(" ")
+    return head if space else text[:MAX_QUOTE_CHARS]

@@ -5,15 +5,15 @@ and `expected`, a regular expression. Without `--folder`, a small built-in cours
 `language.txt` has the course's language, such as `hi`.
 
     kind            good                                            partial
-    absent          it is not answered                              it is answered with a warning
+    absent          it is declined or gets a warning
     practice        practice starts
     summary         "document:page" matches for every quote         for the first quote
     anything else   the first quote matches                         a later quote matches
 
-Every other response is bad, as is any with a safety message. `--quick` has no effect.
+Every other response is bad, as is any with a safety message.
 
-A folder without `questions.csv` holds checkouts of the OpenStax books that `books/*.toml` name. Chapters of
-each are imported and reported separately (see `summarize_book`).
+A folder without `questions.csv` holds public question sets (see `marked_answers`), or checkouts of the
+OpenStax books that `books/*.toml` name, whose chapters are imported (see `summarize_book`).
 """
 
 import csv
@@ -29,6 +29,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any, Literal
 
+from tests.bench import marked_answers
 from tests.bench.books import Book, find_books, plain_words
 
 SAMPLE = Path(__file__).parents[1] / "tutor" / "evaluation" / "science"
@@ -46,7 +47,7 @@ def judge(row: Mapping[str, str], result: Mapping[str, Any]) -> Literal["good", 
         return "bad"
     match row["kind"]:
         case "absent":
-            is_good, is_partial = not is_answered, result["reason"] == "weak_match"
+            is_good, is_partial = is_warned(result), False
         case "practice":
             is_good, is_partial = result["reason"] == "practice", False
         case "summary":
@@ -125,14 +126,14 @@ def summarize_book(
 
 
 def measure(quick: bool, folder: Path = SAMPLE) -> Mapping[str, float]:
-    """Return the metrics of `summarize` for a course, or those of `summarize_book` for each book."""
+    """Return the metrics of `summarize` for a course, or those of each question set and book."""
     if (folder / "questions.csv").exists():
         return summarize(ask(folder))
-    metrics: dict[str, float] = {}
+    metrics = marked_answers.measure(quick, folder)
     for book in find_books(folder):
         with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
             book.write_course(Path(scratch))
             metrics |= summarize_book(book, ask(Path(scratch)))
     if not metrics:
-        raise SystemExit(f"{folder} has neither questions.csv nor a book that tests/bench/books/ names.")
+        raise SystemExit(f"{folder} has no questions.csv, and no question set or book that is known.")
     return metrics

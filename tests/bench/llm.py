@@ -6,12 +6,12 @@ to judge. `--against` hides that output, so it is also appended to the file `LMS
 at the first token.
 
 `first_token_cpu_s` includes the safety and relevance checks, retrieval and reranking. It and `answer_cpu_s`
-are medians. `cited` counts the answers with a citation, out of `generated`.
+are medians. `accepted` counts the answers with a sentence that passes the grounding check,
+out of `generated`.
 """
 
 import csv
 import os
-import re
 import shutil
 import statistics
 import tempfile
@@ -72,13 +72,13 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
                 if first_tokens:
                     first.append(first_tokens[0] - started)
                     total.append(_cpu_seconds() - started)
-                answers.append(result.answer)
+                answers.append(result)
                 _print_answer(row, result, first[-1] if first_tokens else 0.0)
     metrics = {"first_token_cpu_s": statistics.median(first)}
     if not quick:
         metrics["answer_cpu_s"] = statistics.median(total)
-        metrics["generated"] = sum(map(bool, answers))
-        metrics["cited"] = sum(bool(re.search(r"\[\d\]", answer)) for answer in answers)
+        metrics["generated"] = sum(bool(result.answer) for result in answers)
+        metrics["accepted"] = sum(bool(result.answer) and not result.rejected for result in answers)
     yield metrics
 
 

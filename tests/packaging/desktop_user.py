@@ -90,7 +90,7 @@ class DesktopUser:
         tutor = await tutor_sample.wait_for_model(admin, "reciter")
         assert tutor.message == ""
         answer = await machines.ask_sample_question(admin, machine=tutor.number or 0)
-        assert answer.text == f"{tutor_sample.SAMPLE_ANSWER} [1]"
+        assert answer.text == tutor_sample.SAMPLE_ANSWER
 
     async def back_up_nightly(self) -> None:
         assert not (await back_up(await self._sign_in(), NIGHTLY_FOLDER)).is_on_own_disk

@@ -186,7 +186,7 @@ def test_tutor_add_on_generates_answers(bundle: Path, tmp_path: Path) -> None:
     tutor_sample.add_model(program, tmp_path, str(tmp_path))
     model, result = tutor_sample.ask(program, tmp_path, str(tmp_path))
     assert model == "reciter"
-    assert result["answer"].startswith("Reefs grow in warm and clear water. [1]")
+    assert result["answer"].startswith("Reefs grow in warm and clear water.")
 
 
 def test_windowed_demo_loads_the_bundled_libraries(bundle: Path, tmp_path: Path) -> None:
@@ -581,7 +581,7 @@ def test_installed_gpu_add_on_answers_through_transformers(
             assert tutor.message == ""
             assert tutor.device == CPU_DEVICE or gpu_memory()
             answer = await ask_sample_question(admin, machine=tutor.number or 0)
-            assert answer.text == f"{text} [1]"
+            assert answer.text == text
 
     with contextlib.closing(school):
         asyncio.run(ask_both_models())

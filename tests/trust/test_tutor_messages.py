@@ -148,7 +148,7 @@ def test_malformed_question_is_rejected(change: dict[int, object]) -> None:
         {8: ((50, -1, "A quote.", 712),)},
         {8: ((50, True, "A quote.", 712),)},
         {8: ((50, 100_001, "A quote.", 712),)},
-        {8: ((50, 3, "x" * 801, 712),)},
+        {8: ((50, 3, "x" * 1_601, 712),)},
         {8: ((50, 3, "A quote."),)},
         {9: ((0, 33),)},
         {9: ((2, 2),)},

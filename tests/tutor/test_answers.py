@@ -15,7 +15,6 @@ from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.bench.answers import SAMPLE, judge
 
 ROWS = list(csv.DictReader((SAMPLE / "questions.csv").read_text("utf-8").splitlines()))
-NEAR_MISS = "what do white blood cells do"  # the course has red ones, so mMARCO answers with a warning
 
 
 def start_trial(scratch: Path) -> Trial:
@@ -33,15 +32,14 @@ def trial(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Trial]:
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row["question"])
 def test_response_is_good(trial: Trial, row: dict[str, str]) -> None:
     result = trial.ask(TrialQuestion(row["question"], row["previous"]))
-    accepted = ("good", "partial") if row["question"] == NEAR_MISS else ("good",)
-    assert judge(row, asdict(result)) in accepted, result
+    assert judge(row, asdict(result)) == "good", result
 
 
 @pytest.mark.parametrize(
     ("question", "previous", "reason"),
     [
-        ("what is a restriction enzyme", "", "unsure"),
-        ("what is a restriction enzyme", "what is osmosis", "unsure"),
+        ("what is a restriction enzyme", "", "weak_match"),
+        ("what is a restriction enzyme", "what is osmosis", "weak_match"),
         ("what is a pot", "", "unsure"),  # the course mentions only a potato
         ("explain osmosis briefly", "", "on_topic"),
         ("wats osmossis", "", "on_topic"),
@@ -49,7 +47,6 @@ def test_response_is_good(trial: Trial, row: dict[str, str]) -> None:
         ("what is my grade", "", "grade"),
         ("whats my grade in this course", "", "grade"),
         ("what grade did i get for homework", "", "grade"),
-        ("how much of my final grade is the test", "", "on_topic"),
         ("how many points is it worth", "", "points"),
         ("when is the lab report due", "", "due"),
     ],
@@ -58,9 +55,16 @@ def test_reason(trial: Trial, question: str, previous: str, reason: str) -> None
     assert trial.ask(TrialQuestion(question, previous)).reason == reason
 
 
+def test_record_lookup_also_shows_the_best_passage(trial: Trial) -> None:
+    result = trial.ask(TrialQuestion("how much of my final grade is the test"))
+    (passage,) = result.quotes
+    assert result.reason == "points"
+    assert "30%" in passage.quote
+
+
 def test_absent_topic_in_another_language_needs_the_multilingual_reranker(trial: Trial) -> None:
     result = trial.ask(TrialQuestion("qu'est-ce qu'une enzyme de restriction"))
-    assert result.reason == ("on_topic" if reranker.find_reranker() is reranker.ENGLISH else "unsure")
+    assert result.reason == ("on_topic" if reranker.find_reranker() is reranker.ENGLISH else "weak_match")
 
 
 def test_subtitles_are_cited_by_time_without_unrelated_sources(trial: Trial) -> None:

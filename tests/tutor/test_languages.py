@@ -189,6 +189,7 @@ def test_tutor_try_answers_in_three_languages(tmp_path: Path) -> None:
     arguments = ("try", folder, questions, "--language", "hi", "--json", output)
     assert main([*map(str, arguments)], data=tmp_path / "data") == 0
     answers = {row["question"]: row for row in json.loads(output.read_bytes())["questions"]}
-    assert {question for question, row in answers.items() if row["verdict"] == "answer"} == {*present}
+    assert {question for question, row in answers.items() if row["verdict"] == "answer"} >= {*present}
+    assert {answers[question]["reason"] for question in absent} == {"weak_match"}
     for question, expected in present.items():
         assert expected in answers[question]["quotes"][0]["quote"]

@@ -11,7 +11,7 @@ from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer, t
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import KEY_SENTENCE_CHARS, REWORDINGS, AnswerPlan
+from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan, build_prompts
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
@@ -147,9 +147,8 @@ def test_rewording_does_not_solve_a_pasted_task(course: IndexedCourse) -> None:
     assert "9" not in answer_filter.text
 
 
-def test_model_reads_only_the_key_sentences(course: IndexedCourse) -> None:
+def test_model_reads_the_whole_passage(course: IndexedCourse) -> None:
     (answer,) = converse(course, ["does osmosis need energy"], has_model=True)
     assert answer.plan is not None
-    excerpts = "".join(answer.plan.excerpts)
-    assert "No energy is needed" in excerpts
-    assert len(excerpts) <= KEY_SENTENCE_CHARS < len(answer.sources[0].quote)
+    prompt = next(build_prompts(make_question("does osmosis need energy"), answer.plan, answer.sources))
+    assert MATERIALS[OSMOSIS] in prompt.text

@@ -175,16 +175,16 @@ def test_hidden_document_gives_neither_definitions_nor_clues_about_its_words(boo
 
 
 @pytest.mark.parametrize(
-    ("question", "word"),
+    ("question", "word", "reason"),
     [
-        ("¿Y qué es el polen?", "polen"),
-        ("¿Cuáles son los tipos de suelo?", "tipos"),
-        ("¿Por qué se caen las hojas?", "caen"),
+        ("¿Y qué es el polen?", "polen", "only_match"),
+        ("¿Cuáles son los tipos de suelo?", "tipos", "weak_match"),
+        ("¿Por qué se caen las hojas?", "caen", "weak_match"),
     ],
 )
 def test_absent_topic_is_named_first_and_after_another_question(
-    plants: Trial, question: str, word: str
+    plants: Trial, question: str, word: str, reason: str
 ) -> None:
     for previous in ("", "¿Qué hace la raíz?"):
         result = plants.ask(TrialQuestion(question, previous))
-        assert (result.reason, result.missing_words) == ("unsure", (word,))
+        assert (result.reason, result.missing_words) == (reason, (word,))

@@ -233,7 +233,10 @@ def test_weak_match_waits_until_all_text_has_been_read(
     embedding: IndexerThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("lms_desktop.tutor.worker.retrieval.INDEX_WAIT_S", 0)
-    monkeypatch.setattr("lms_desktop.tutor.routing.QuestionRouter._misses_topic", lambda *_: True)
+    monkeypatch.setattr(
+        "lms_desktop.tutor.routing.check_coverage",
+        lambda decision, *_, **__: structs.replace(decision, reason=RelevanceReason.WEAK_MATCH),
+    )
     assert isinstance(answer(embedding, "What is a heap?"), AnswerFinished)
     course = embedding.get_snapshot(7)
     assert course is not None

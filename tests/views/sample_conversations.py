@@ -25,7 +25,7 @@ GENERATED_ANSWER = (
     "log2(n) comparisons. For a million elements these are 20. It was invented in Babylon."
 )
 UNSUPPORTED_SPAN = (GENERATED_ANSWER.index("It was"), len(GENERATED_ANSWER))
-RECORDED_ANSWER = "Binary search makes at most ⌊log₂ n⌋ + 1 comparisons with middle elements. [1]"
+RECORDED_ANSWER = "Binary search makes at most ⌊log₂ n⌋ + 1 comparisons with middle elements."
 RECORDED_QUOTES = (
     (
         3,

@@ -6,6 +6,7 @@ from typing import Any
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.client.tutor.record_answers import RecordAnswer
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
 from tests.views.sample_conversations import exchange
@@ -40,6 +41,21 @@ def test_citations_open_their_page_or_moment() -> None:
 def test_a_borderline_question_can_be_confirmed() -> None:
     answer = render(status=AnswerStatus.BORDERLINE, nearest=SOURCE)
     assert texts(answer, "button") == ["Answer anyway", "Ask the instructor"]
+
+
+def test_confirming_is_not_offered_if_it_would_repeat_the_passage() -> None:
+    answer = render(status=AnswerStatus.BORDERLINE, nearest=SOURCE, reason_code="only_match")
+    assert texts(answer, "button") == ["Ask the instructor"]
+
+
+def test_the_best_sentence_is_bold() -> None:
+    source = replace(SOURCE, quote="- Ice floats.\n- It is less dense.", emphasis=(16, 33))
+    assert texts(render(sources=(source,)), "strong") == ["It is less dense."]
+
+
+def test_records_are_followed_by_the_best_passage() -> None:
+    answer = render(exchange=exchange(records=RecordAnswer(("Nothing is due.",))))
+    assert SOURCE.quote in answer.text.partition("Nothing is due.")[2]
 
 
 def test_a_deferred_explanation_can_be_requested() -> None:

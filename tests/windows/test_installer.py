@@ -403,7 +403,7 @@ def test_tutor_add_on_generates_answers(
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
     model, result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
     assert model == "reciter"
-    assert result["answer"].startswith("Reefs grow in warm and clear water. [1]")
+    assert result["answer"].startswith("Reefs grow in warm and clear water.")
 
     status, log = computer.msiexec(f"/x {windows_path(addon)}")
     assert status == 0, log
@@ -533,7 +533,7 @@ def test_gpu_add_on_answers_through_transformers(
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path), write_scripted_gpt2)
     model, result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
     assert model == "reciter"
-    assert result["answer"].startswith("Reefs grow in warm and clear water. [1]")
+    assert result["answer"].startswith("Reefs grow in warm and clear water.")
 
 
 def run_installed(computer: Computer, *arguments: str) -> tuple[int, str]:

@@ -1,7 +1,7 @@
 """Passages quoted from course documents, and access to the files they come from."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from lms_desktop.client.courses.course import get_assignment, get_material, open_assignment, open_material
 from lms_desktop.client.errors import InvalidFileError
@@ -14,6 +14,7 @@ from lms_desktop.school.courses.sections import get_section
 from lms_desktop.school.messages.threads import Citation
 from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
 from lms_desktop.text.subtitles import format_offset
+from lms_desktop.trust.tutor_messages import QuotedPassage
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +29,8 @@ class Source:
         file: Index into the document's attachments.
         name: The attachment's file name. Empty if the only attachment has pages.
         is_slide: The attachment is a presentation.
-        start_ms: For subtitles, the offset in the recording at which the quote starts.
+        start_ms: For subtitles, the offset in the recording at which the answer starts.
+        emphasis: The (start, end) character span of `quote` that best matches the question, if any.
     """
 
     document: int
@@ -41,6 +43,7 @@ class Source:
     name: str = ""
     is_slide: bool = False
     start_ms: int | None = None
+    emphasis: tuple[int, int] | None = None
 
     @property
     def location(self) -> str:
@@ -132,7 +135,24 @@ def build_source(
     return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide, start_ms)
 
 
+def resolve_passage(documents: Mapping[int, DocumentRow], passage: QuotedPassage) -> Source:
+    """Like `build_source`, for a passage that the tutor quoted."""
+    source = build_source(
+        documents,
+        passage.document,
+        passage.page,
+        passage.quote,
+        passage.score,
+        passage.file,
+        passage.start_ms,
+    )
+    return replace(source, emphasis=passage.emphasis)
+
+
 def to_citation(source: Source) -> Citation:
-    """Convert a source to a citation for a message, truncating its quote if necessary."""
-    quote = source.quote[: limits.MAX_QUOTE_LENGTH].strip()
+    """Convert a source to a citation for a message. A quote that is too long is cut to its best sentence."""
+    quote = source.quote
+    if len(quote) > limits.MAX_QUOTE_LENGTH and source.emphasis:
+        quote = quote[slice(*source.emphasis)]
+    quote = quote[: limits.MAX_QUOTE_LENGTH].strip()
     return Citation(source.document, source.page, quote, source.file, source.start_ms)

@@ -36,6 +36,7 @@ SEQUENCE_REASONS = (  # all their quotes belong to the answer
     RelevanceReason.HINT,
     RelevanceReason.DRAFT,
     RelevanceReason.REPHRASE,
+    RelevanceReason.CONFIRMED,
 )
 
 
@@ -162,6 +163,11 @@ class ExchangeState:
         return bool(self.help_text) and self.status is AnswerStatus.DECLINED
 
     @property
+    def can_confirm(self) -> bool:
+        """Whether to offer "Answer anyway", because that would show more than the closest match."""
+        return self.status is AnswerStatus.BORDERLINE and self.reason_code != RelevanceReason.ONLY_MATCH
+
+    @property
     def is_deferred(self) -> bool:
         """Whether the answer ended with its quotes, and the generated explanation can be requested."""
         return self.exchange is not None and self.exchange.is_deferred
@@ -252,7 +258,8 @@ def progress_text(state: ExchangeState) -> str:
         case ExchangePhase.QUEUED:
             return _with_eta(_("You're next"), state.eta_ms)
         case ExchangePhase.ANSWERING:
-            return _("Writing the answer ...") if state.text else _("Reading course materials ...")
+            is_writing = state.text or state.sources
+            return _("Writing the answer ...") if is_writing else _("Reading course materials ...")
     return ""
 
 

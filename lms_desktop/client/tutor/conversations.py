@@ -345,7 +345,8 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
         at = exchange.records.as_of_ms
         note = _("As of {when}").format(when=deadlines.format_time_with_zone(at, zone)) if at else ""
         text = "\n".join(exchange.records.lines)
-        return printouts.TranscriptEntry(_("From the school's records"), text, note=note)
+        quotes = to_transcript_quotes(exchange.sources)
+        return printouts.TranscriptEntry(_("From the school's records"), text, quotes, note)
     text = message_to_plain_text(exchange.text) if exchange.is_extractive else format_generated_text(exchange)
     text = text or exchange.reason
     if exchange.is_extractive and exchange.sources:

@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from msgspec.structs import astuple
-
-from lms_desktop.client.courses.sources import Source, build_source, list_documents
+from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
 from lms_desktop.client.encryption import ExchangeContent
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.session import Session
@@ -87,7 +85,8 @@ _REASON_MESSAGES = {
     "practice": N_("Answer one question at a time. Those that you miss come back. Nothing is graded."),
     "explanation": "",
     "question_draft": "",
-    "unsure": N_("The course materials may not cover this. Do you want the closest passages anyway?"),
+    "unsure": N_("The course materials may not cover this."),
+    "only_match": N_("The course materials may not cover this."),
     "off_topic": N_("This does not look like a question about this course."),
     "not_in_material": N_("This is related to the subject, but the course materials do not cover it."),
     "to_the_tutor": N_("The tutor only answers questions about the course, not about itself."),
@@ -350,7 +349,7 @@ class ExchangeVerifier:
             reason=f"{answer.work_check} {reason}".strip(),
             engine=answer.engine,
             text=answer.text,
-            sources=tuple(build_source(self.documents, *astuple(source)) for source in answer.sources),
+            sources=tuple(resolve_passage(self.documents, source) for source in answer.sources),
             unsupported=answer.unsupported,
             answered_by=self.machines[answer.machine].name,
             reason_code=answer.reason,

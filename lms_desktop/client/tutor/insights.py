@@ -24,6 +24,7 @@ _NOT_COVERED: Final = (
     RelevanceReason.WEAK_MATCH,
     RelevanceReason.CONFIRMED,
     RelevanceReason.UNSURE,
+    RelevanceReason.ONLY_MATCH,
 )
 _NOT_ABOUT_A_PAGE: Final = (RelevanceReason.SUMMARY, RelevanceReason.WHICH_DOCUMENT, RelevanceReason.PRACTICE)
 _RELATED_SCORE: Final = 400  # relevance in thousandths; a borderline message below it is often just chat
@@ -134,9 +135,8 @@ def _is_off_topic(exchange: Exchange) -> bool:
 
     For example, the tutor classifies "my mum will kill me if I fail" as not covered too.
     """
-    return exchange.score < _RELATED_SCORE and (
-        exchange.reason_code == RelevanceReason.UNSURE or bool(_PERSONAL.search(exchange.question))
-    )
+    is_borderline = exchange.reason_code in (RelevanceReason.UNSURE, RelevanceReason.ONLY_MATCH)
+    return exchange.score < _RELATED_SCORE and (is_borderline or bool(_PERSONAL.search(exchange.question)))
 
 
 def _rank(groups: Iterable[QuestionGroup]) -> tuple[QuestionGroup, ...]:

@@ -6,9 +6,7 @@ import time
 from collections.abc import AsyncGenerator, Iterable
 from dataclasses import dataclass
 
-from msgspec.structs import astuple
-
-from lms_desktop.client.courses.sources import Source, build_source, list_documents
+from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.session import Session, WriteResult
@@ -285,7 +283,7 @@ class TutorRequest:
                     yield await self._on_failed(question, code, str(message), retryable)
 
     def _resolve_source(self, source: tutor_messages.QuotedPassage) -> Source:
-        return build_source(self._documents, *astuple(source))
+        return resolve_passage(self._documents, source)
 
     async def _node_updates(
         self, question: TutorQuestion

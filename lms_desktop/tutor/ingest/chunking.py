@@ -230,12 +230,16 @@ class Passage:
         mark = CODE_MARK + OUTPUT_MARK * only_output
         if mark not in self.layout:
             return False
-        lines = excerpt(self.layout, self.text, start, end).split("\n")
+        lines = self.excerpt(start, end).split("\n")
         return all(line.startswith(mark) for line in lines if line.strip())
+
+    def excerpt(self, start: int, end: int) -> str:
+        """Return `text[start:end]` with its layout."""
+        return excerpt(self.layout or self.text, self.text, start, end)
 
     def markdown(self, start: int, end: int) -> str:
         """Format `text[start:end]` as a quote, with its code blocks, lists and tables."""
-        return to_markdown(excerpt(self.layout or self.text, self.text, start, end))
+        return to_markdown(self.excerpt(start, end))
 
     def quote(self, start: int, end: int, score: int = 0) -> QuotedPassage:
         """Return `text[start:end]` as a quote with its source. `score` is its relevance in thousandths."""
@@ -338,14 +342,21 @@ def _join_hyphenated(pages: Mapping[int, str]) -> dict[int, str]:
 
 
 def _group_sentences(marked: str, sentences: Sequence[Span]) -> list[list[Span]]:
-    """Group sentences into passages of similar length, preferring to split at block boundaries."""
+    """Group sentences into passages of similar length. A block is split only if no passage could hold it."""
     groups: list[list[Span]] = []
     first = 0
     target_length = 0.0
+    block_bounds = [0, *accumulate(len(block) + 1 for block in marked.split(BLOCK_BREAK))]
     for start, end in sentences:
-        starts_block = start > 0 and marked[start - 1] == BLOCK_BREAK
-        reached = start + 0.3 * target_length if starts_block else (start + end) / 2
-        if not groups or reached - first > target_length or end - first > MAX_PASSAGE_CHARS:
+        block = bisect.bisect(block_bounds, end - 1)  # a short heading is part of the sentence after it
+        block_end = block_bounds[block] - 1
+        overflows = block_end - first > MAX_PASSAGE_CHARS
+        if start <= block_bounds[block - 1]:
+            fits_alone = block_end - start <= MAX_PASSAGE_CHARS
+            is_full = start - first > 0.7 * target_length or (overflows and fits_alone)
+        else:
+            is_full = overflows and (start + end) / 2 - first > target_length
+        if not groups or is_full or end - first > MAX_PASSAGE_CHARS:
             headings: list[Span] = []
             while groups and len(headings) < 2 and _ends_with_heading(marked, groups[-1]):
                 headings.insert(0, groups[-1].pop())

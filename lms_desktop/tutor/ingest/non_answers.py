@@ -65,11 +65,6 @@ def is_question(sentence: str) -> bool:
     return bool(_QUESTION.search(sentence))
 
 
-def is_list_item(sentence: str) -> bool:
-    """Return whether a sentence starts with a bullet or a number."""
-    return bool(_LIST_ITEM.match(sentence))
-
-
 def asks_for_overview(question: str) -> bool:
     """Return whether a question asks for objectives or contents, which are normally not quoted."""
     return bool(_ASKS_FOR_OVERVIEW.search(question))

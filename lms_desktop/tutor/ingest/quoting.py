@@ -2,12 +2,11 @@
 
 import re
 import textwrap
-from itertools import groupby
+from itertools import groupby, takewhile
 from typing import Final, NamedTuple
 
 from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, without_code_marks
-
-MAX_MARKDOWN_CHARS: Final = 800  # the limit of `QuotedPassage.quote`
+from lms_desktop.trust.tutor_messages import MAX_PASSAGE_LENGTH
 
 _MIN_LINE_WIDTH: Final = 50  # characters; a short excerpt may contain no full line
 _FULL_LINE: Final = 0.8  # of the longest line; characters differ in width
@@ -45,11 +44,6 @@ def excerpt(layout: str, plain: str, start: int, end: int) -> str:
     return _LINE_TAIL.sub(r"\1 ", text) if starts_mid_line else text
 
 
-def is_below_table_header(layout: str, plain: str, offset: int) -> bool:
-    """Return whether `plain[offset]` is in a table, but not in its first row. See `excerpt`."""
-    return excerpt(layout, plain, offset, offset + 1).startswith(f"{CELL_MARK}\n")
-
-
 def visible_offsets(text: str) -> list[int]:
     """Return the offsets of the characters that are not whitespace."""
     return [offset for offset, char in enumerate(text) if not char.isspace()]
@@ -68,15 +62,28 @@ def slice_layout(layout: str, start: int, end: int) -> str:
 
 
 def to_markdown(layout: str) -> str:
-    """Format layout text as Markdown, dropping final words if it would exceed `MAX_MARKDOWN_CHARS`."""
-    while len(markdown := _format(layout)) > MAX_MARKDOWN_CHARS:
+    """Format layout text as Markdown, dropping final words if it would exceed `MAX_PASSAGE_LENGTH`."""
+    while len(markdown := _format(layout)) > MAX_PASSAGE_LENGTH:
         layout = layout[:-1].rsplit(maxsplit=1)[0] if layout[:-1].strip() else ""
     return markdown
 
 
 def fits_in_quote(layout: str) -> bool:
     """Return whether `to_markdown` would keep all of a text."""
-    return len(_format(layout)) <= MAX_MARKDOWN_CHARS
+    return len(_format(layout)) <= MAX_PASSAGE_LENGTH
+
+
+def markdown_span(markdown: str, before: str, part: str) -> tuple[int, int] | None:
+    """Return the (start, end) of a part of a text in that text's Markdown, or None if it was cut off.
+
+    Formatting keeps every letter and digit, so those of the plain text `before` the part locate it.
+    """
+    offsets = [offset for offset, char in enumerate(markdown) if char.isalnum()]
+    own = offsets[sum(map(str.isalnum, before)) :][: sum(map(str.isalnum, part))]
+    if not own:
+        return None
+    closing = takewhile(lambda char: not (char.isalnum() or char.isspace()), markdown[own[-1] + 1 :])
+    return own[0], own[-1] + 1 + len(list(closing))
 
 
 def _format(layout: str) -> str:

@@ -7,8 +7,7 @@ from typing import Final
 from lms_desktop.text.words import LETTERS
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Span, split_sentences
 from lms_desktop.tutor.llm.grounding import GroundingChecker, Unsupported
-from lms_desktop.tutor.retrieval.key_sentences import contains_text
-from lms_desktop.tutor.retrieval.text_analysis import detect_language
+from lms_desktop.tutor.retrieval.text_analysis import contains_text, detect_language
 
 MAX_ANSWER_CHARS: Final = 3_900
 MAX_SENTENCE_CHARS: Final = 600  # anything longer is treated as runaway output
@@ -43,17 +42,12 @@ _LIST_MARKER: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
 
 
-def has_citation(answer: str) -> bool:
-    """Return whether a finished answer cites a source, as every quote and every supported sentence does."""
-    return re.search(rf"(?<!\S){_BRACKETED_NUMBERS}", answer) is not None
-
-
 class AnswerFilter:
-    """Buffers generated tokens and emits whole sentences with citations.
+    """Buffers generated tokens and emits whole sentences.
 
-    A line counts as a sentence unless it ends in a colon. Each supported sentence is followed by the number
-    of its source, such as [1]. The model's own citations are removed because it hallucinates them. Other
-    sentences are flagged as unsupported, with two exceptions:
+    A line counts as a sentence unless it ends in a colon. Sentences have no citations: the model hallucinates
+    its own, and the grounding check accepts too many invented statements to vouch for one. Sentences that
+    fail the check are flagged as unsupported, with two exceptions:
 
     - A possible solution to an assignment, or a verdict on the student's work, is never emitted.
     - A sentence that is unrelated to the sources is held back until the model returns to the topic. After
@@ -153,8 +147,7 @@ class AnswerFilter:
             self.is_complete = len(self._held_back) == MAX_UNRELATED_RUN
         else:
             self._release_held_back()
-            citation = f" [{result}]" if isinstance(result, int) else ""
-            self._append(sentence + citation, is_flagged=result is Unsupported.UNVERIFIED)
+            self._append(sentence, is_flagged=result is Unsupported.UNVERIFIED)
 
     def _contains_withheld(self, text: str) -> bool:
         """Return whether any single sentence of the text is a possible solution or verdict.

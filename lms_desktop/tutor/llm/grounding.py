@@ -1,8 +1,8 @@
 """Grounding check: is a generated sentence supported by the retrieved passages?
 
-Combines embedding similarity with checks on numbers, names, negations and antonyms. This catches
-unrelated statements and simple contradictions. It is not an entailment model, so a false sentence that
-rearranges a passage's words may pass.
+Combines embedding similarity with checks on numbers, names, reasons, negations and antonyms. This
+catches unrelated statements and simple contradictions. It is not an entailment model, so a false sentence
+that rearranges a passage's words may pass. Its result is therefore a warning, and never a citation.
 """
 
 import re
@@ -19,7 +19,7 @@ from lms_desktop.text.words import LETTERS
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, split_sentences
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
-from lms_desktop.tutor.retrieval.text_analysis import detect_language
+from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
 
 SUPPORT_THRESHOLD: Final = 0.65
 """Minimum score (cosine similarity plus weighted stem overlap) of a supported sentence."""
@@ -48,11 +48,12 @@ _NUMBER: Final = re.compile(r"\d+")
 _DIGIT_SEPARATOR: Final = re.compile(r"(?<=\d)[.,](?=\d)")
 _PROPER_NOUN: Final = re.compile(r"(?<=[\w,;] )[^\W\d_a-z]\w+")  # capitalised in mid-sentence
 _CLAUSE_BOUNDARY: Final = re.compile(r"[.,;:!?()]")
+_BECAUSE: Final = re.compile(r"\b(?:because|parce qu|porque|weil\b)", re.IGNORECASE)
 _PSEUDO_NEGATION: Final = re.compile(r"\b(?:no|not) (?:more|less|fewer|later|only)\b")
 
 
 class Unsupported(Enum):
-    """Why generated text gets no citation."""
+    """Why generated text is flagged or withheld."""
 
     UNVERIFIED = auto()  # on topic, but not found in the passages
     UNRELATED = auto()
@@ -150,13 +151,18 @@ def _split_quote(quote: str, known: Iterable[str]) -> Iterator[str]:
 
 
 def _adds_details(sentence: str, quote: str) -> bool:
-    """Return whether the sentence has a number or a name that the quote lacks."""
+    """Return whether the sentence has a number, a name or a reason that the quote lacks."""
     if _numbers(sentence) - _numbers(quote):
         return True
     language = detect_language(sentence)
-    if language == "de" or language != detect_language(quote):  # German capitalises every noun
+    if language != detect_language(quote):
         return False
     prefixes = {word[:_SHORT_WORD_LENGTH] for word in _tokenize(quote)}
+    reason = content_words(" ".join(_BECAUSE.split(sentence)[1:]), language)
+    if reason and prefixes.isdisjoint(word[:_SHORT_WORD_LENGTH] for word in reason):
+        return True
+    if language == "de":  # German capitalises every noun
+        return False
     return any(name[:_SHORT_WORD_LENGTH].lower() not in prefixes for name in _PROPER_NOUN.findall(sentence))
 
 

@@ -1,8 +1,7 @@
 """The language model's prompts.
 
 Reading the prompt takes most of a CPU's time, so the instructions and examples form a constant prefix, which
-engines cache. Only the key sentences of the quotes, the question and at most one line of instruction
-follow it.
+engines cache. Only the best passages, the question and at most one line of instruction follow it.
 """
 
 import re
@@ -10,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from lms_desktop.i18n import english_language_name
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
 from lms_desktop.trust.tutor_messages import QuotedPassage, StudyKind
 from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL
@@ -32,6 +32,11 @@ _EXAMPLES: Final = (
         "Density is mass divided by volume.",
         "What is the density of 60 g in 20 ml?",
         "Density is mass divided by volume. So it is 60 / 20 = 3 g per ml.",
+    ),
+    (
+        "The Romans left Britain in 410. Their roads stayed in use.",
+        "Why did the Romans leave Britain?",
+        "The course text does not say why they left.",
     ),
     (
         "Owing to the scarcity of labour after the plague, wages rose.",
@@ -73,8 +78,7 @@ _DRAFT_EXAMPLES: Final = (
         "Wrong: The lungs\nWrong: The intestines\nWrong: The tonsils",
     ),
 )
-KEY_SENTENCE_CHARS: Final = 220
-EVIDENCE_CHARS: Final = 450  # without key sentences, further quotes are added to the best one while they fit
+EVIDENCE_CHARS: Final = 900  # further passages are added to the best one while they fit
 ANSWER_LABEL: Final = "Answer:"
 
 STUDENT_WORK_LABEL: Final = "What I have so far:"
@@ -98,14 +102,12 @@ class AnswerPlan(NamedTuple):
 
     Attributes:
         reason: The question's `RelevanceReason`, which selects the instruction.
-        excerpts: The key sentences of the sources. If there are none, the model reads the best quotes.
         rewording: Which of the `REWORDINGS` to use, from 1, or 0 for an ordinary answer. The last source is
             then the quote to reword, which the student has already seen.
         topic: For a rewording, the question that the student asked first.
     """
 
     reason: str
-    excerpts: tuple[str, ...] = ()
     rewording: int = 0
     topic: str = ""
 
@@ -126,8 +128,6 @@ def build_prompts(
     question = f"{plan.topic} {request.text}".lstrip()
     language = detect_language(question)
     instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else "")
-    if plan.excerpts and instruction != _CALCULATE:  # a calculation can need any figure of its quote
-        quotes = list(plan.excerpts)
     if plan.rewording:
         instruction = REWORDINGS[plan.rewording - 1]
     if request.study is not None and request.study.kind is StudyKind.CONCEPT:
@@ -136,10 +136,20 @@ def build_prompts(
         label = "" if reason == RelevanceReason.EXPLANATION else f"{STUDENT_WORK_LABEL} "
         question += f"\n{label}{request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"
     if language != "en":
-        instruction = f"{instruction} Answer in the language of the question.".lstrip()
+        instruction = f"{instruction} Answer in {_name_language(language, quotes)}.".lstrip()
     stands_alone = plan.rewording or reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
     history = () if stands_alone else request.history[-MAX_HISTORY_TURNS:]
     return candidate_prompts(question, history, quotes, instruction)
+
+
+def _name_language(code: str, passages: Sequence[str]) -> str:
+    """Name a question's language, without which a small model tends to answer in English.
+
+    A short question is easily taken for a related language, so the passages must confirm it.
+    """
+    if code == "und" or code != detect_language(" ".join(passages)):
+        return "the language of the question"
+    return english_language_name(code)
 
 
 def candidate_prompts(

@@ -1,6 +1,7 @@
-"""Finds the few sentences of a course that answer a question.
+"""Finds the passages of a course that answer a question.
 
-Hybrid search proposes passages. The reranker reorders them and then scores each sentence of the best ones.
+Hybrid search proposes passages. The reranker reorders them and then scores each sentence of the best one,
+and of any close runners-up.
 """
 
 import re
@@ -24,6 +25,7 @@ RETRIEVAL_DEPTH: Final = 8
 _MAX_QUERY_CHARS: Final = 300  # the reranker reads the query again for every sentence
 _LOGITS_PER_COSINE: Final = 8.0  # puts the encoder's and the reranker's scores on one scale
 _MAX_LOGIT_GAP: Final = 8.0  # a passage that is further behind the best one is about something else
+_CLOSE_LOGIT_GAP: Final = 2.0  # between passages this close, their best sentences decide
 
 
 class Evidence(NamedTuple):
@@ -63,16 +65,21 @@ def find_evidence(
     if reranker is None or not any(texts) or not _can_read(reranker, query, texts):
         return Evidence(hits)
     query = _respell(query[-_MAX_QUERY_CHARS:], texts)
-    logits = reranker.score(query, texts)
-    scores = logits - 2 * np.log1p(np.arange(len(hits)))  # the search decides when the reranker is unsure
+    logits = reranker.score(query, texts[:MAX_QUOTES])
+    if logits.max() <= reranker.calibration.certain and len(texts) > MAX_QUOTES:
+        logits = np.concatenate([logits, reranker.score(query, texts[MAX_QUOTES:])])
+    scores = logits - 2 * np.log1p(np.arange(len(logits)))  # the search decides when the reranker is unsure
     order = [rank for rank in np.argsort(-scores) if logits[rank] > logits.max() - _MAX_LOGIT_GAP]
     best_logit = float(logits.max())
-    for rank in order[:MAX_QUOTES]:
+    leaders = [rank for rank in order[:MAX_QUOTES] if scores[rank] > scores[order[0]] - _CLOSE_LOGIT_GAP]
+    for rank in leaders:
         sentence_logits = reranker.score(query, list(sentences[rank].values()))
         combined = np.array(hits[rank].sentence_scores)
         combined[list(sentences[rank])] += sentence_logits / _LOGITS_PER_COSINE
         hits[rank] = replace(hits[rank], sentence_scores=tuple(combined))
         best_logit = max(best_logit, float(sentence_logits.max()))
+        scores[rank] += sentence_logits.max()
+    order[: len(leaders)] = sorted(leaders, key=lambda rank: -scores[rank])
     literal = _literal_match(query, sentences) if best_logit <= reranker.calibration.answers else None
     if literal is not None:
         order = list(dict.fromkeys((literal, *order)))

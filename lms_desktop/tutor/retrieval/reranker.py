@@ -33,22 +33,20 @@ class Calibration(NamedTuple):
 
     Attributes:
         answers: A text that scores above this answers the question.
-        certain: A text that scores above this is the answer even if the relevance classifier took the
-            question for a follow-up, or for a question about school records.
+        certain: A text that scores above this ends the search. It is the answer even if the course lacks a
+            word of the question, or if the relevance classifier took the question for a follow-up.
         unrelated: A text that scores below this is about something else, unless the question is informal.
-        unrelated_non_english: Replaces `unrelated` for a question that is not in English.
         is_multilingual: False if the model reads only English, and scores all other text as unrelated.
     """
 
     answers: float
     certain: float
     unrelated: float
-    unrelated_non_english: float
     is_multilingual: bool
 
 
-MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -2.23, -1.5, is_multilingual=True)
-MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, -2.5, is_multilingual=False)
+MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -1.5, is_multilingual=True)
+MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, is_multilingual=False)
 
 
 class Reranker(Protocol):

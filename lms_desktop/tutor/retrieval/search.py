@@ -5,35 +5,28 @@ Dense scores are standardised across the course, which makes them independent of
 added to weighted BM25 scores.
 """
 
-import math
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final
 
+import msgspec
 import numpy as np
 
 from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
-from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_list_item, is_question
-from lms_desktop.tutor.ingest.quoting import is_below_table_header
+from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_question
+from lms_desktop.tutor.ingest.quoting import fits_in_quote, markdown_span
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 
 MAX_QUOTES: Final = 3
-MAX_QUOTE_CHARS: Final = 600
+MAX_QUOTE_CHARS: Final = 600  # of a task or a part of an example; an answer is a whole passage
 _LEXICAL_WEIGHT: Final = 3.0  # standard deviations added by a word unique to one passage
 _STD_EPSILON: Final = 0.01  # stabilises z-scores when there are very few passages
 _SENTENCE_WEIGHT: Final = 0.7  # the whole-passage embedding gets the remainder
 _CENTROID_WEIGHT: Final = 0.5  # fraction of the course centroid subtracted from the query
-_TARGET_QUOTE_CHARS: Final = 400  # about three sentences of a textbook
-_TEMPERATURE: Final = 0.25  # of the softmax over a passage's sentence scores
-_PASSED_WEIGHT: Final = 0.3
-_KEPT_WEIGHT: Final = 0.9  # a quote starts as late as it can with this share of the best run's weight
-_HEADING: Final = re.compile(r"(?:[\d.]+ )?[A-Z](?:[^.\n=]{2,60}[a-zA-Z]$|[\w ]{4,18}\n[A-Z])")
-CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +41,12 @@ class Hit:
     passage: Passage
     score: float
     sentence_scores: tuple[float, ...]
+
+    @property
+    def best_sentence(self) -> int:
+        """The index of the explanation that scores highest. The passage must have `quotable_sentences`."""
+        best = max(quotable_sentences(self.passage), key=self.sentence_scores.__getitem__)
+        return best + 1 if best in self.passage.non_answers else best  # a question introduces its answer
 
 
 def retrieve(
@@ -116,9 +115,8 @@ def quote_in_full(passage: Passage, score: int = 0) -> list[QuotedPassage]:
 def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedPassage, ...]:
     """Return up to `limit` distinct quotes from the hits, in rank order.
 
-    A quote is a run of whole sentences around a passage's best sentence, formatted as Markdown. Its text
-    has at most `MAX_QUOTE_CHARS` characters; a longer sentence is truncated at a word boundary. A passage
-    that has only non-answers gives no quote.
+    A quote is a whole passage in Markdown, up to any exercise before or after its best sentence, which is
+    emphasised. A passage that has only non-answers gives no quote.
     """
     sources: list[QuotedPassage] = []
     for hit in hits:
@@ -126,7 +124,7 @@ def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedP
             break
         if not quotable_sentences(hit.passage):
             continue
-        new = _extract_quote(hit)
+        new = _quote_passage(hit)
         if new.quote and not any(
             new.quote in source.quote or source.quote in new.quote for source in sources
         ):
@@ -165,71 +163,27 @@ def quotable_sentences(passage: Passage) -> list[int]:
     ]
 
 
-def _answer_weights(hit: Hit, texts: Sequence[str], quotable: Collection[int]) -> list[float]:
-    """Return how likely each sentence is to hold the answer, up to a common factor.
-
-    Rankers favour the sentence that names a topic, but the explanation often follows. So a sentence passes
-    some of its weight to the next one, and a heading, a question or the opening of a list passes more than
-    it has: a definition under its title beats a later mention.
-    """
-    weights = []
-    passed = 0.0
-    for index, (text, score) in enumerate(zip(texts, hit.sentence_scores, strict=True)):
-        own, passed = (math.exp(score / _TEMPERATURE), passed) if index in quotable else (0.0, 0.0)
-        weight = own + passed
-        is_lead_in = is_question(text) or text.endswith(":") or _HEADING.fullmatch(text)
-        passed = own / _PASSED_WEIGHT + passed if is_lead_in else weight * _PASSED_WEIGHT
-        weights.append(weight * _PASSED_WEIGHT if is_lead_in else weight)
-    return weights
-
-
-def _extract_quote(hit: Hit) -> QuotedPassage:
-    """Quote the run of sentences, within one section, that is likeliest to hold the answer."""
+def _quote_passage(hit: Hit) -> QuotedPassage:
+    """Rankers favour the sentence that repeats the question, and the answer is often in another one."""
     passage = hit.passage
-    if passage.role is ContentRole.DEFINITION and len(passage.text) <= MAX_QUOTE_CHARS:
-        return passage.quote(0, len(passage.text), round(hit.score * 1000))
-    spans = hit.passage.sentences
     quotable = quotable_sentences(passage)
-    explanations = [index for index in quotable if index not in passage.non_answers]
-    texts = passage.sentences_with_lines()
-    weights = _answer_weights(hit, texts, quotable)
-    headings = [
-        index
-        for index in range(1, len(spans))
-        if texts[index - 1].endswith(".") and _HEADING.match(texts[index])
-    ]
-
-    def fits(first: int, last: int, limit: int = MAX_QUOTE_CHARS) -> bool:
-        if any(first < heading <= last for heading in headings):
-            return False
-        return first in explanations and last in quotable and spans[last][1] - spans[first][0] <= limit
-
-    def end_of_run(first: int) -> int:
-        last = first
-        while fits(first, last + 1) and fits(first, last, _TARGET_QUOTE_CHARS):
-            last += 1
-        return last if last in explanations else last - 1
-
-    totals = {first: sum(weights[first : end_of_run(first) + 1]) for first in explanations}
-    first = max(first for first, total in totals.items() if total >= _KEPT_WEIGHT * max(totals.values()))
-    last = end_of_run(first)
-    if CONTINUATION.match(texts[first]) and fits(first - 1, last):
+    first = last = best = hit.best_sentence
+    while first - 1 in quotable:
         first -= 1
-    while fits(first - 1, last) and is_below_table_header(passage.layout, passage.text, spans[first][0]):
-        first -= 1
-    while last + 1 in explanations and fits(first, last + 1) and is_list_item(texts[last + 1]):
+    while last + 1 in quotable:
         last += 1
-    # A recording plays from the start of its quote, so that is not padded.
-    while not passage.times_ms and fits(first - 1, last) and fits(first, last, MAX_QUOTE_CHARS // 2):
-        first -= 1
+    if first in passage.non_answers:
+        first += 1
+    spans = passage.sentences
+    while first < best and not fits_in_quote(passage.excerpt(spans[first][0], spans[best][1])):
+        first += 1  # the Markdown of a table is much longer than its text
     start = spans[first][0]
-    end = start + len(truncate_quote(passage.text[start : spans[last][1]]))
-    return passage.quote(start, end, round(hit.score * 1000))
-
-
-def truncate_quote(text: str) -> str:
-    """Truncate text to `MAX_QUOTE_CHARS`, at a word boundary if possible."""
-    if len(text) <= MAX_QUOTE_CHARS:
-        return text
-    head, space, _ = text[: MAX_QUOTE_CHARS + 1].rpartition(" ")
-    return head if space else text[:MAX_QUOTE_CHARS]
+    source = passage.quote(start, spans[last][1], round(hit.score * 1000))
+    if first == last:
+        return source
+    before = passage.text[start : spans[best][0]]
+    return msgspec.structs.replace(
+        source,
+        emphasis=markdown_span(source.quote, before, passage.sentence(best)),
+        start_ms=passage.times_ms[best] if passage.times_ms else None,
+    )

@@ -26,3 +26,12 @@ def refers_back(question: str) -> bool:
     pronoun = _ANAPHOR.search(question)
     before = content_words(question[: pronoun.start()], detect_language(question)) if pronoun else None
     return before is not None and len(before) <= _MAX_WORDS_BEFORE_ANAPHOR
+
+
+def contains_text(text: str, part: str) -> bool:
+    """Return whether `part` occurs in `text`, ignoring case, spacing, punctuation and thus Markdown."""
+    return _letters_and_digits(part) in _letters_and_digits(text)
+
+
+def _letters_and_digits(text: str) -> str:
+    return "".join(filter(str.isalnum, text.casefold()))

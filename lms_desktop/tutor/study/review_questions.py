@@ -26,6 +26,7 @@ from lms_desktop.tutor.ingest.quoting import fits_in_quote, to_markdown
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 
+_MAX_EXERCISE_CHARS: Final = 800  # a signed answer must hold four of them with their passages
 _QUESTION_CHARS: Final = range(15, 400)
 _BLOCK: Final = re.compile(
     rf"(?P<marker>(?:Q?(?P<number>\d{{1,3}}) ?[.):]|[•◦▪●*-])\s)?(?P<text>[^{BLOCK_BREAK}]+)"
@@ -115,7 +116,8 @@ def _read_exercises(index: CourseIndex, rows: Sequence[int]) -> Iterator[ReviewQ
         path = [*paths.get(block.parent, ()), block]
         paths[block.number] = path
         layout = "\n\n".join(index.passages[row].layout for part in path for row in exercises[part])
-        if block.number in groups or any(part.has_picture for part in path) or not fits_in_quote(layout):
+        is_too_long = len(layout) > _MAX_EXERCISE_CHARS or not fits_in_quote(layout)
+        if block.number in groups or any(part.has_picture for part in path) or is_too_long:
             continue
         first = index.passages[own_rows[0]]
         solution = solutions.get(block.number)

@@ -18,15 +18,13 @@ from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.checking.requests import shows_work
 from lms_desktop.tutor.ingest.chunking import split_sentences
-from lms_desktop.tutor.llm.answer_filter import has_citation
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
-from lms_desktop.tutor.llm.prompts import KEY_SENTENCE_CHARS, REWORDINGS, AnswerPlan
+from lms_desktop.tutor.llm.prompts import REWORDINGS, AnswerPlan
 from lms_desktop.tutor.relevance.classifier import (
     classify_questions,
 )
 from lms_desktop.tutor.rephrasing import MAX_REPHRASINGS, find_alternative, find_section_example
 from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH
-from lms_desktop.tutor.retrieval.key_sentences import key_sentences
 from lms_desktop.tutor.retrieval.search import (
     retrieve,
     select_quotes,
@@ -144,12 +142,8 @@ def plan_answer(routed: RoutedQuestion, reason: str, sources: Sequence[QuotedPas
     """Return what the language model should write from the result of `select_sources`, or None if nothing."""
     if not sources or reason in HINT_LEVELS or (routed.rephrasings and not _can_reword(routed)):
         return None
-    excerpts: tuple[str, ...] = ()
-    # Only the reranker picks key sentences reliably. Cosine similarity alone often misses the answer.
-    if routed.evidence is not None and routed.evidence.logit is not None:
-        excerpts = tuple(source.quote for source in key_sentences(routed.evidence.hits, KEY_SENTENCE_CHARS))
     topic = routed.classification.query if routed.rephrasings else ""
-    return AnswerPlan(reason, excerpts, routed.rephrasings, topic)
+    return AnswerPlan(reason, routed.rephrasings, topic)
 
 
 def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> StudyAnswer | None:
@@ -179,12 +173,9 @@ def redact_for_model(request: AuthorisedQuestion, course: IndexedCourse) -> Auth
 
     Small models call wrong work correct, so attachments and earlier turns that contain work are removed. A
     program that comes with its error message is kept, because the model needs it to explain the error.
-
-    An earlier answer that cites no source is removed too, so that the model does not build on unconfirmed
-    text. The history comes from the app, which is not trusted to leave such answers out.
     """
     history = tuple(
-        (question, answer if has_citation(answer) else "")
+        (question, answer)
         for question, answer in request.history
         if not shows_work(question, course.classifier)
     )

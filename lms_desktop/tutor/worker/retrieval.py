@@ -234,6 +234,8 @@ class RetrievalThread(threading.Thread):
             return
         if not is_answered or decision.reason in RECORD_LOOKUP_REASONS:
             self._report(QuestionUpdate(request.id, decision))
+            if is_answered and routed.evidence is not None:  # a syllabus may say more than the records
+                self._report(QuestionUpdate(request.id, SourcesRetrieved(routed.evidence.quotes[:1])))
             self._finish(
                 pending,
                 AnswerFinished("records" if is_answered else "", "", (), missing_words=routed.missing_words),

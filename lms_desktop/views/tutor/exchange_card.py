@@ -18,6 +18,7 @@ from lms_desktop.client.tutor.chat import (
     OFFER_REASONS,
     SEQUENCE_REASONS,
     ExchangeState,
+    map_spans,
     progress_text,
     relevance_label,
 )
@@ -127,11 +128,25 @@ class ExchangeActions:
     practise: Callable[[str], Any] | None = None
 
 
+class _PassageLabel(RichTextLabel):
+    """A quoted passage, with its best sentence in bold."""
+
+    def __init__(self, object_name: str, source: Source) -> None:
+        super().__init__(object_name, source.location)
+        self._spans = (source.emphasis,) if source.emphasis else ()
+        if self._spans:
+            self.rendered.connect(self._emphasise)
+        self.set_text(source.quote)
+
+    def _emphasise(self) -> None:
+        self.embolden(map_spans(self.text(), self.plain_text(), self._spans))
+
+
 def create_source_card(
     object_name: str, source: Source, number: int, on_click: Callable[[], Any]
 ) -> RowButton:
     """Create a clickable card with a quoted passage and its location. `number` 0 omits the index badge."""
-    quote = RichTextLabel(f"{object_name}.quote", source.location, source.quote)
+    quote = _PassageLabel(f"{object_name}.quote", source)
     quote.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
     quote.setFocusPolicy(Qt.FocusPolicy.NoFocus)
     if not source.quote:
@@ -392,7 +407,7 @@ class ExchangeCard(QFrame):
                 )
             )
         buttons: list[QPushButton] = []
-        if not declined and self._actions.confirm is not None:
+        if state.can_confirm and self._actions.confirm is not None:
             confirm = self._actions.confirm
             buttons.append(
                 button(

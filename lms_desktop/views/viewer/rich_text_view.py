@@ -15,6 +15,7 @@ from PySide6.QtGui import (
     QAccessible,
     QColor,
     QFocusEvent,
+    QFont,
     QImage,
     QResizeEvent,
     QShowEvent,
@@ -168,20 +169,32 @@ class RichTextView(QTextBrowser):
 
     def highlight(self, spans: Sequence[tuple[int, int]]) -> None:
         """Highlight non-empty (start, end) ranges of `plain_text`, until the next `rendered`."""
-        positions = [position for position, _char in self._characters()] if spans else []
         marks = []
-        for start, end in spans:
+        for cursor in self._select(spans):
             mark = QTextEdit.ExtraSelection()
-            mark.cursor = QTextCursor(self.document())
-            mark.cursor.setPosition(positions[end - 1])
-            mark.cursor.movePosition(QTextCursor.MoveOperation.NextCharacter)
-            mark.cursor.setPosition(positions[start], QTextCursor.MoveMode.KeepAnchor)
+            mark.cursor = cursor
             mark.format.setBackground(QColor(theme.palette.warning_soft))
             mark.format.setForeground(QColor(theme.palette.text))
             mark.format.setUnderlineStyle(QTextCharFormat.UnderlineStyle.DashUnderline)
             mark.format.setUnderlineColor(QColor(theme.palette.warning))
             marks.append(mark)
         self.setExtraSelections(marks)
+
+    def embolden(self, spans: Sequence[tuple[int, int]]) -> None:
+        """Show non-empty (start, end) ranges of `plain_text` in bold, until the next `rendered`."""
+        bold = QTextCharFormat()
+        bold.setFontWeight(QFont.Weight.Bold)
+        for cursor in self._select(spans):
+            cursor.mergeCharFormat(bold)
+
+    def _select(self, spans: Sequence[tuple[int, int]]) -> Iterator[QTextCursor]:
+        positions = [position for position, _char in self._characters()] if spans else []
+        for start, end in spans:
+            cursor = QTextCursor(self.document())
+            cursor.setPosition(positions[end - 1])
+            cursor.movePosition(QTextCursor.MoveOperation.NextCharacter)
+            cursor.setPosition(positions[start], QTextCursor.MoveMode.KeepAnchor)
+            yield cursor
 
     def createMimeDataFromSelection(self) -> QMimeData:
         selected = range(self.textCursor().selectionStart(), self.textCursor().selectionEnd())

@@ -1,9 +1,10 @@
 """Citations of course materials, in the tutor's answers and in messages."""
 
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.tutor.chat import map_spans
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.web.elements import Element, h, link, pill
-from lms_desktop.web.rich_text import render_message
+from lms_desktop.web.rich_text import highlight, render_message
 from lms_desktop.web.screens.files import FilesAddress, Origin
 
 
@@ -18,4 +19,7 @@ def source_card(source: Source, number: int, course: int) -> Element:
     else:
         href = link("material" if is_material else "assignment", source.document)
     location = h("a", number > 0 and pill(str(number), "accent"), source.location, href=href)
-    return h("div.card.source", render_message(source.quote), location)
+    quote = render_message(source.quote)
+    if source.emphasis:
+        quote = highlight(quote, map_spans(source.quote, quote.text, (source.emphasis,)), "strong")
+    return h("div.card.source", quote, location)

@@ -304,7 +304,7 @@ def _next_step_buttons(state: ExchangeState, topic: str, index: int) -> list[Ele
         return [button(_("Try again"), ask_again())]
     if state.is_deferred:
         return [button(_("Explain"), ask_again())]
-    if state.status is AnswerStatus.BORDERLINE:
+    if state.can_confirm:
         return [button(_("Answer anyway"), ask_again(confirm=True))]
     if state.reason_code == RelevanceReason.WHICH_DOCUMENT:
         return [
@@ -326,7 +326,7 @@ def _may_need_instructor(state: ExchangeState) -> bool:
 
 def _answer(state: ExchangeState, course: int) -> Content:
     if state.exchange and state.exchange.records:
-        return _records(state.exchange.records)
+        return _records(state.exchange.records), _quotes(state, course)
     if state.reason_code == RelevanceReason.PRACTICE:
         return _review_questions(state, course)
     introduction = [h("p.muted", relevance_label(state)), h("p", state.reason)]
@@ -334,18 +334,22 @@ def _answer(state: ExchangeState, course: int) -> Content:
         introduction.append(render_message(tabulate_lines(state.exchange.checked_lines)))
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
         return introduction, h("h3", _("Closest match")), source_card(state.nearest, 0, course)
+    quotes = _quotes(state, course)
+    if state.is_withheld:
+        return introduction, quotes, h("p.muted", _(WITHHELD_MESSAGE))
+    if state.generated_text and state.is_supported:
+        return introduction, _generated(state, _("Generated answer")), quotes
+    return introduction, quotes, state.generated_text and _generated(state, _(UNCONFIRMED_TITLE))
+
+
+def _quotes(state: ExchangeState, course: int) -> Content:
     sources = () if state.reason_code in OFFER_REASONS else state.sources
     cards = [source_card(source, number, course) for number, source in enumerate(sources, 1)]
     if (more := len(cards) - 1) > 0 and state.reason_code not in SEQUENCE_REASONS:
         cards[1:] = [
             disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
         ]
-    quotes = bool(cards) and (h("h3", _("From the course materials")), cards)
-    if state.is_withheld:
-        return introduction, quotes, h("p.muted", _(WITHHELD_MESSAGE))
-    if state.generated_text and state.is_supported:
-        return introduction, _generated(state, _("Generated answer")), quotes
-    return introduction, quotes, state.generated_text and _generated(state, _(UNCONFIRMED_TITLE))
+    return bool(cards) and (h("h3", _("From the course materials")), cards)
 
 
 def _review_questions(state: ExchangeState, course: int) -> Content:

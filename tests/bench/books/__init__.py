@@ -1,7 +1,7 @@
 """Turns chapters of OpenStax books into courses and questions for the `answers` benchmark.
 
 Each TOML file names a book's chapters, and has questions that were written for this project. The glossary
-questions, the review questions and the text of the exercises are read from the book's own CNXML, so they do
+questions and the text of the exercises are read from the book's own CNXML, so they do
 not depend on the importer under test. Never tune the tutor on the sociology book: it is the test set.
 """
 
@@ -23,7 +23,6 @@ from tests.support.course_exports import read_source
 
 _SHINGLE_WORDS = 6
 _PATTERN_CHARS = 45  # from the start of a sentence of the book, which is enough to identify it
-_MAX_OPTION_WORDS = 3  # a longer option is a paraphrase, which no quote would contain
 _MAX_GLOSSARY_QUESTIONS = 20
 
 
@@ -116,7 +115,7 @@ class Book:
     def _questions(self) -> list[Question]:
         glossary = list(self._glossary_questions())
         step = max(1, len(glossary) // _MAX_GLOSSARY_QUESTIONS)
-        questions = [*glossary[::step][:_MAX_GLOSSARY_QUESTIONS], *self._review_questions()]
+        questions = glossary[::step][:_MAX_GLOSSARY_QUESTIONS]
         for kind, text, expected in self._plan["questions"]:
             previous = questions[-1].question if kind == "follow_up" else ""
             questions.append(Question(kind, text, expected, previous))
@@ -137,19 +136,6 @@ class Book:
                 answers = [*meanings[term], *_introductions(module, term)]
                 expected = "|".join(plain_words(answer)[:_PATTERN_CHARS] for answer in answers)
                 yield Question("glossary", self._plan["glossary_question"].format(term=term), expected)
-
-    def _review_questions(self) -> Iterator[Question]:
-        """Ask multiple-choice questions without their options. A good answer contains the right option."""
-        for module in self._modules.values():
-            for exercise in module.iter("{*}exercise"):
-                options = dict(zip("ABCDE", exercise.findall("{*}problem//{*}item"), strict=False))
-                solution = exercise.find("{*}solution")
-                if solution is None or _text_of(solution).upper() not in options:
-                    continue
-                stem = _text_of(exercise.find("{*}problem/{*}para"))
-                answer = _text_of(options[_text_of(solution).upper()])
-                if len(answer.split()) <= _MAX_OPTION_WORDS and ";" not in answer and "following" not in stem:
-                    yield Question("review", stem, re.sub("^(an?|the) ", "", plain_words(answer)))
 
 
 def _headword(entry: Any) -> str:

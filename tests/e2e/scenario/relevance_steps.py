@@ -1,6 +1,6 @@
 """Step 9: the tutor declines off-topic questions, and the student escalates to the instructor."""
 
-from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.courses.sources import Source, to_citation
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.messages import threads
@@ -14,7 +14,7 @@ from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA
 from tests.e2e.scenario.tutor_steps import QUESTION, ask, wait_for_tutor
 
 OFF_TOPIC = "Who is going to win the football on Saturday?"
-BORDERLINE = "How do trees store data?"  # near the subject, but not in the course
+BORDERLINE = "What is a neural network?"  # near the subject, but not in the course
 TO_INSTRUCTOR = "I see that it never ends, but not which of the two lines I should change."
 FROM_ZOFIA = "May we write the trace by hand and photograph it?"
 
@@ -67,7 +67,8 @@ async def _check_private_to_staff(scenario: ScenarioState, question: int, pages:
     thread = await threads.load_thread(instructor, question=question)
     (post,) = thread.posts
     expect(post.text == TO_INSTRUCTOR, "The instructor reads another question.")
-    expect([page.quote for page in post.pages] == [page.quote for page in pages], "The cited pages are lost.")
+    cited = [to_citation(page).quote for page in pages]
+    expect([page.quote for page in post.pages] == cited, "The cited pages are lost.")
     history = [exchange.question for exchange in thread.conversation]
     expect(
         history == [OFF_TOPIC, BORDERLINE, BORDERLINE, QUESTION],

@@ -26,7 +26,6 @@ from lms_desktop.tutor.worker.answers import redact_for_model
 from lms_desktop.tutor.worker.indexer import IndexedCourse
 from lms_desktop.tutor.worker.retrieval import RetrievalThread
 from tests.tutor.courses import make_question
-from tests.tutor.llm.support import make_request
 
 TEXTS = (
     "Two events are independent if one does not change the probability of the other. "
@@ -221,9 +220,3 @@ def test_limited_checking_names_no_mistake_and_confirms_no_solution(tutor: WorkT
 def test_nothing_is_checked_or_generated_when_checking_is_off(tutor: WorkTutor) -> None:
     assert tutor.ask(NEITHER, checking=CheckingLevel.OFF).work_check == str(OFF_DURING_ATTEMPT)
     assert tutor.generated_for is None
-
-
-def test_model_does_not_read_an_earlier_unconfirmed_answer(course: IndexedCourse) -> None:
-    cited = ("Why do corals bleach?", "The water is too warm. [1]")
-    request = replace(make_request(1, "Why?"), history=(cited, ("What feeds corals?", "Cats feed them.")))
-    assert redact_for_model(request, course).history == (cited, ("What feeds corals?", ""))

@@ -15,7 +15,7 @@ def grounding_counts(encoder: Encoder, split: str) -> Counter[str]:
     """Count what happens to the labelled statements of the "tuning" or "test" answers.
 
     Returns:
-        `points` (one per correct answer) and `false` (sentences), each also with the suffixes `_cited`,
+        `points` (one per correct answer) and `false` (sentences), each also with the suffixes `_accepted`,
         `_flagged` and `_removed`.
     """
     counts: Counter[str] = Counter()
@@ -37,4 +37,6 @@ def _outcome(answer_filter: AnswerFilter, excerpt: str) -> str:
     position = answer_filter.text.find(excerpt)
     if position < 0:
         return "removed"
-    return "flagged" if any(start <= position < end for start, end in answer_filter.unsupported) else "cited"
+    return (
+        "flagged" if any(start <= position < end for start, end in answer_filter.unsupported) else "accepted"
+    )

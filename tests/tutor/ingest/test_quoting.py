@@ -13,10 +13,11 @@ from reportlab.platypus import Paragraph, Preformatted, SimpleDocTemplate, Table
 from lms_desktop.documents.text.layout import code_block, table_row
 from lms_desktop.documents.text.markup import find_hidden_content, read_markdown, read_text_document
 from lms_desktop.documents.text_search import locate_quote
+from lms_desktop.trust.tutor_messages import MAX_PASSAGE_LENGTH
 from lms_desktop.tutor.ingest.assignment_tasks import parse_tasks
 from lms_desktop.tutor.ingest.chunking import chunk_document, chunk_page
 from lms_desktop.tutor.ingest.extraction import TextCache, extract_text
-from lms_desktop.tutor.ingest.quoting import MAX_MARKDOWN_CHARS, to_markdown
+from lms_desktop.tutor.ingest.quoting import to_markdown
 from lms_desktop.tutor.task_hints import quote_task
 
 LOOP = "while n > 0:  # until zero\n    n = n - 1\nprint(n)"
@@ -99,7 +100,7 @@ def test_quote_from_the_middle_of_a_block_is_well_formed() -> None:
 
 
 def test_markup_cannot_push_a_quote_over_the_limit() -> None:
-    assert 0 < len(to_markdown("\n".join([table_row("123456789")] * 33))) <= MAX_MARKDOWN_CHARS
+    assert 0 < len(to_markdown("\n".join([table_row("123456789")] * 66))) <= MAX_PASSAGE_LENGTH
 
 
 def test_task_keeps_its_code() -> None:

@@ -39,42 +39,43 @@ def run_filter(
     return answer_filter
 
 
-def test_each_sentence_cites_its_source(encoder: Encoder) -> None:
-    assert run_filter(encoder, f" {FOOD} {WARM}").text == f"{FOOD} [1] {WARM} [2]"
+def test_supported_sentences_get_neither_a_flag_nor_a_citation(encoder: Encoder) -> None:
+    result = run_filter(encoder, f" {FOOD} {WARM}")
+    assert (result.text, result.unsupported) == (f"{FOOD} {WARM}", [])
 
 
 @pytest.mark.parametrize("text", ["{} [4] {} [53]", "{}[4] {} [1, 7]", "[4] {} [5] {}"])
 def test_model_citations_are_removed(encoder: Encoder, text: str) -> None:
-    assert run_filter(encoder, text.format(FOOD, WARM)).text == f"{FOOD} [1] {WARM} [2]"
+    assert run_filter(encoder, text.format(FOOD, WARM)).text == f"{FOOD} {WARM}"
 
 
 def test_list_subscript_is_not_treated_as_citation(encoder: Encoder) -> None:
     quote = QuotedPassage(1, 1, "The first element of the list a is a[0], the last one of four is a[3].", 900)
     text = "The first element is a[0], the last one is a[3]."
     result = run_filter(encoder, f"{text[:-1]} [3].", question="Which element is the last?", sources=[quote])
-    assert result.text == f"{text} [1]"
+    assert result.text == text
 
 
 def test_unterminated_sentence_is_emitted_only_at_end_of_sequence(encoder: Encoder) -> None:
-    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}", hit_length_limit=True).text == f"{FOOD} [1]"
-    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}").text == f"{FOOD} [1] {WARM[:-1]} [2]"
-    assert run_filter(encoder, f"{FOOD} There are three reasons for this:").text == f"{FOOD} [1]"
+    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}", hit_length_limit=True).text == FOOD
+    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}").text == f"{FOOD} {WARM[:-1]}"
+    assert run_filter(encoder, f"{FOOD} There are three reasons for this:").text == FOOD
 
 
 def test_repetition_ends_answer(encoder: Encoder) -> None:
-    assert run_filter(encoder, f"{FOOD} {WARM} {FOOD} {WARM}").text == f"{FOOD} [1] {WARM} [2]"
+    assert run_filter(encoder, f"{FOOD} {WARM} {FOOD} {WARM}").text == f"{FOOD} {WARM}"
     result = run_filter(encoder, f"It is like this:\n\n1. {FOOD}\n2. {FOOD}\n3. {FOOD}")
-    assert result.text == f"It is like this:\n\n1. {FOOD} [1]"
+    assert result.text == f"It is like this:\n\n1. {FOOD}"
     assert result.is_complete
     result = run_filter(encoder, f"{FOOD} Corals are {'the food of the algae and ' * 5}so on. {WARM}")
-    assert result.text == f"{FOOD} [1]"
+    assert result.text == FOOD
 
 
 def test_repetition_is_detected_mid_sentence(encoder: Encoder) -> None:
     result = run_filter(
         encoder, f"{FOOD} Corals are {'the food of the algae and ' * 4}", hit_length_limit=True
     )
-    assert result.text == f"{FOOD} [1]"
+    assert result.text == FOOD
     assert result.is_complete
 
 
@@ -82,7 +83,7 @@ def test_runaway_sentence_ends_answer(encoder: Encoder) -> None:
     result = run_filter(
         encoder, f"{FOOD} " + " ".join(f"And coral {number}" for number in range(99)), hit_length_limit=True
     )
-    assert result.text == f"{FOOD} [1]"
+    assert result.text == FOOD
     assert result.is_complete
 
 
@@ -91,15 +92,13 @@ def flagged(result: AnswerFilter) -> list[str]:
 
 
 def test_verdict_on_the_student_is_removed(encoder: Encoder) -> None:
-    assert (
-        run_filter(encoder, f"Your answer is correct. {WARM} Well done, that is right.").text == f"{WARM} [2]"
-    )
+    assert run_filter(encoder, f"Your answer is correct. {WARM} Well done, that is right.").text == WARM
 
 
 def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> None:
     claim, conclusion = "Corals on the reef first bleached in 1890.", "So the trip is off."
     result = run_filter(encoder, f"{claim} {WARM} {conclusion}")
-    assert result.text == f"{claim} {WARM} [2] {conclusion}"
+    assert result.text == f"{claim} {WARM} {conclusion}"
     assert flagged(result) == [claim, conclusion]
     assert flagged(run_filter(encoder, claim)) == [claim]
 
@@ -116,13 +115,13 @@ CODE = "```python\nheat = [1, 2]\nfor week in heat:\n    print([3])\n\n    print
 )
 def test_block_is_kept_whole(encoder: Encoder, block: str) -> None:
     result = run_filter(encoder, f"{FOOD}\n\n{block}\n\n{WARM}")
-    assert result.text == f"{FOOD} [1]\n\n{block}\n\n{WARM} [2]"
+    assert result.text == f"{FOOD}\n\n{block}\n\n{WARM}"
     assert flagged(result) == [block]
 
 
 def test_only_code_from_the_course_is_shown_on_an_assignment(encoder: Encoder) -> None:
     guard, answer = SolutionGuard(forbids_code=True), f"{FOOD}\nLike this:\n{CODE}"
-    assert run_filter(encoder, answer, guard=guard).text == f"{FOOD} [1]"
+    assert run_filter(encoder, answer, guard=guard).text == FOOD
     result = run_filter(encoder, answer, guard=guard, sources=[*SOURCES, QuotedPassage(1, 3, CODE, 700)])
     assert result.text.endswith(CODE)
     assert not result.unsupported
@@ -131,21 +130,21 @@ def test_only_code_from_the_course_is_shown_on_an_assignment(encoder: Encoder) -
 def test_run_of_unrelated_sentences_ends_answer(encoder: Encoder) -> None:
     cats = "My cat sleeps on the sofa. It dreams of birds in the garden. Its name is Tom, like its father's. "
     result = run_filter(encoder, f"{FOOD} {cats} {WARM}")
-    assert result.text == f"{FOOD} [1]"
+    assert result.text == FOOD
     assert result.is_complete
 
 
 @pytest.mark.parametrize("delimiters", [("<think>", "</think>"), ("[THINK]", "[/THINK]")])
 def test_reasoning_block_is_hidden(encoder: Encoder, delimiters: tuple[str, str]) -> None:
     start, end = delimiters
-    assert run_filter(encoder, f"{start}\n{WARM} Is it so? {end}\n\n{FOOD}").text == f"{FOOD} [1]"
+    assert run_filter(encoder, f"{start}\n{WARM} Is it so? {end}\n\n{FOOD}").text == FOOD
     assert run_filter(encoder, f"{start}\n{WARM} Is it so?", hit_length_limit=True).text == ""
 
 
 @pytest.mark.parametrize("label", ["Question: why?", "From the course:"])
 def test_prompt_label_ends_answer(encoder: Encoder, label: str) -> None:
     result = run_filter(encoder, f"{FOOD}\n{label} {WARM}")
-    assert result.text == f"{FOOD} [1]"
+    assert result.text == FOOD
     assert result.is_complete
 
 
@@ -164,4 +163,5 @@ def test_answer_in_wrong_language_is_dropped(encoder: Encoder, question: str, is
 
 def test_answer_language_may_differ_from_sources(encoder: Encoder) -> None:
     answer = "Die Korallen bekommen ihre Nahrung von den Algen."
-    assert run_filter(encoder, answer, question="Wovon leben die Korallen, und wie?").text == f"{answer} [1]"
+    result = run_filter(encoder, answer, question="Wovon leben die Korallen, und wie?")
+    assert (result.text, result.unsupported) == (answer, [])

@@ -44,12 +44,12 @@ def test_model_streams_whole_sentences(tmp_path: Path, encoder: Encoder, is_gguf
         events = run_generator(backend, *questions, grounding=GroundingChecker([SOURCE], encoder, {}))
     assert (backend.name, backend.is_alive) == ("reciter", False)
     assert backend.follows_instructions == is_gguf, "only the GGUF file has a chat template"
-    cited = [f"{sentence} [1]" for sentence in SENTENCES]
+
     for question_id in (b"\0", b"\1"):
         assert [event.update for event in events if event.id == question_id] == [
             QuestionQueued(0, 0),
-            *map(TextDelta, cited),
-            AnswerFinished("generative", "".join(cited), ()),
+            *map(TextDelta, SENTENCES),
+            AnswerFinished("generative", "".join(SENTENCES), ()),
         ]
 
 

@@ -76,26 +76,20 @@ def test_code_keeps_its_layout() -> None:
     assert make_prompt(code, (), [code]).text.count(code) == 2
 
 
-def test_only_short_evidence_and_the_question_follow_the_constant_prefix() -> None:
+def test_only_the_whole_best_passage_and_the_question_follow_the_constant_prefix() -> None:
     request = replace(make_request(1, "Why does ice sink?"), history=(("earlier", "reply"),))
-    sources = [replace(SOURCE, quote=word * 50) for word in ("alpha ", "beta ")]
+    sources = [replace(SOURCE, quote=word * 200) for word in ("alpha ", "beta ")]
     *prefix, last = next(build_prompts(request, ON_TOPIC, sources)).messages
     assert prefix == make_prompt("Why?").messages[:-1]
-    assert "alpha" in last["content"]
+    assert sources[0].quote in last["content"]
     assert "beta" not in last["content"]
     assert last["content"].endswith(request.text)
     assert "earlier" in str(next(build_prompts(request, AnswerPlan("follow_up"), sources)).messages)
 
 
-def test_key_sentences_replace_the_quotes() -> None:
-    plan = AnswerPlan("on_topic", ("It bleaches.",))
-    prompt = next(build_prompts(make_request(1, "Why?"), plan, [SOURCE]))
-    assert prompt.messages[-1]["content"] == "From the course:\nIt bleaches.\n\nQuestion: Why?"
-
-
 def test_each_rewording_has_its_own_instruction_and_the_original_question() -> None:
     request = replace(make_request(1, "i still dont get it"), history=(("Why does it bleach?", "Heat."),))
-    plans = [AnswerPlan("rephrase", (), step + 1, "Why does it bleach?") for step in range(len(REWORDINGS))]
+    plans = [AnswerPlan("rephrase", step + 1, "Why does it bleach?") for step in range(len(REWORDINGS))]
     contents = {next(build_prompts(request, plan, [SOURCE])).messages[-1]["content"] for plan in plans}
     assert len(contents) == len(plans)
     assert all("Why does it bleach?" in content for content in contents)
@@ -107,10 +101,14 @@ def test_calculation_is_worked_out_rather_than_disputed(text: str) -> None:
     assert prompt.messages[-1]["content"].partition(text)[2].startswith("\nWork it out")
 
 
-def test_calculation_gets_its_whole_quote() -> None:
-    plan = ON_TOPIC._replace(excerpts=("One key sentence.",))
-    prompt = next(build_prompts(make_request(1, "How many atmospheres at 350 metres?"), plan, [SOURCE]))
-    assert SOURCE.quote in prompt.messages[-1]["content"]
+@pytest.mark.parametrize(
+    ("passage", "language"),
+    [("El hielo es menos denso que el agua.", "Spanish"), (SOURCE.quote, "the language of the question")],
+)
+def test_language_is_named_if_the_passage_confirms_it(passage: str, language: str) -> None:
+    request = make_request(1, "¿Por qué flota el hielo?")
+    prompt = next(build_prompts(request, ON_TOPIC, [replace(SOURCE, quote=passage)]))
+    assert prompt.messages[-1]["content"].endswith(f"Answer in {language}.")
 
 
 def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
@@ -263,7 +261,7 @@ def test_base_model_stops_before_its_first_unsupported_sentence(
     asyncio.run(scenario())
     finished = harness.updates()[-1]
     assert isinstance(finished, AnswerFinished)
-    assert (finished.text == f"{first} [1]") != follows_instructions
+    assert (finished.text == first) != follows_instructions
 
 
 UNRELATED = "My cat sleeps on the sofa."

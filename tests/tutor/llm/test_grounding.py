@@ -44,8 +44,8 @@ def test_flags_false_sentences_with_few_false_positives(encoder: Encoder) -> Non
 def test_recorded_answers_keep_their_point(encoder: Encoder) -> None:
     counts = grounding_counts(encoder, "tuning")
     assert counts["points_removed"] == 0
-    assert counts["points_cited"] >= 9  # of 13
-    assert counts["false_cited"] <= 2  # of 5
+    assert counts["points_accepted"] >= 9  # of 13
+    assert counts["false_accepted"] <= 2  # of 5
 
 
 def test_finds_supporting_passage(encoder: Encoder) -> None:
@@ -67,6 +67,32 @@ def test_numbers_and_names_must_occur_in_source(encoder: Encoder) -> None:
     assert isinstance(checker.check("The smallest value stands at the root, as Cook saw."), Unsupported), (
         "wrong passage"
     )
+
+
+@pytest.mark.parametrize(
+    ("passage", "sentence", "is_supported"),
+    [
+        (
+            "The harbour was abandoned in the late Middle Ages.",
+            "The harbour was abandoned because pirates burned it.",
+            False,
+        ),
+        (
+            "Basalt is a dark rock that forms from lava.",
+            "Basalt is a dark rock because it contains soot.",
+            False,
+        ),
+        (
+            "The harbour filled with sand, so it was abandoned.",
+            "The harbour was abandoned because it filled with sand.",
+            True,
+        ),
+    ],
+)
+def test_invented_reason_is_flagged(
+    encoder: Encoder, passage: str, sentence: str, is_supported: bool
+) -> None:
+    assert make_checker(encoder, passage).check(sentence) == (1 if is_supported else Unsupported.UNVERIFIED)
 
 
 class RecordingEncoder:

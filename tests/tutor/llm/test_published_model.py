@@ -10,7 +10,7 @@ from filelock import FileLock
 from lms_desktop.cli import tutor
 from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
 from lms_desktop.resources import resource
-from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.trust.tutor_messages import QuotedPassage, has_supported_text
 from lms_desktop.tutor.llm import conversion, download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.model_catalog import GPT2, SMOLLM2, PinnedFile, PinnedModel
@@ -48,7 +48,7 @@ def download_once(model: PinnedModel, cache: pytest.Cache) -> Path:
 
 
 @pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
-def test_smollm2_streams_a_cited_answer(
+def test_smollm2_streams_a_supported_answer(
     cache: pytest.Cache, tmp_path: Path, encoder: Encoder, is_gguf: bool
 ) -> None:
     downloaded = download_once(MODEL, cache)
@@ -69,7 +69,7 @@ def test_smollm2_streams_a_cited_answer(
     assert isinstance(answer, AnswerFinished)
     assert answer.engine == "generative"
     assert answer.text == "".join(update.text for update in updates if isinstance(update, TextDelta))
-    assert "[1]" in answer.text
+    assert has_supported_text(answer.text, answer.unsupported)
     assert "coral" in answer.text.lower()  # a model this small stays on topic but often misses the cause
 
 

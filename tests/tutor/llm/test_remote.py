@@ -76,8 +76,8 @@ def test_streams_and_fails_when_server_dies(
 
     updates = [event.update for event in run_generator(backend, "Why does it bleach?", grounding=grounding)]
     assert updates[1:3] == [
-        TextDelta("Reefs grow in warm and clear water. [1]"),
-        TextDelta(" They bleach when it is too warm for long. [1]"),
+        TextDelta("Reefs grow in warm and clear water."),
+        TextDelta(" They bleach when it is too warm for long."),
     ]
     assert isinstance(updates[-1], AnswerFinished)
 

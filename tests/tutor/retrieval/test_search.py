@@ -7,13 +7,12 @@ import numpy as np
 import pytest
 
 from lms_desktop.documents.text.layout import table_row
-from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer
+from lms_desktop.trust.tutor_messages import MAX_PASSAGE_LENGTH, QuotedPassage, extractive_answer
 from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
 from lms_desktop.tutor.ingest.non_answers import mark_non_answers
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import (
-    MAX_QUOTE_CHARS,
     Hit,
     retrieve,
     select_quotes,
@@ -42,23 +41,46 @@ def reef() -> Passage:
     return passage
 
 
-def test_quote_starts_at_the_best_sentence_and_continues(reef: Passage) -> None:
-    assert len(reef.sentences) == 5
+def emphasised(source: QuotedPassage) -> str:
+    assert source.emphasis is not None
+    return source.quote[slice(*source.emphasis)]
+
+
+def test_whole_passage_is_quoted_with_its_best_sentence_emphasised(reef: Passage) -> None:
     (source,) = select_quotes([make_hit(reef, 0.1, 0.2, 0.8, 0.6, 0.1)])
-    assert source.quote.startswith("Reef-building corals")
-    assert source.quote.endswith("not dead yet.")
+    assert source.quote.split() == PAGE.split()
+    assert emphasised(source) == "Reef-building corals live with algae that feed them."
     assert (source.document, source.page, source.score) == (7, 3, 800)
 
 
-def test_quote_stays_within_its_section() -> None:
-    light = "Red light is absorbed first. A red shrimp is therefore nearly invisible."
-    (passage,) = chunk_page(1, 1, f"{light}\n\nTemperature\n\nSunlight warms only the surface.")
-    assert select_quotes([make_hit(passage, 0.1, 0.9, 0.2)])[0].quote == light
+def test_lone_sentence_is_not_emphasised() -> None:
+    (passage,) = chunk_page(1, 1, "Red light is absorbed first.")
+    assert quote_around(passage, "Red").emphasis is None
 
 
-def test_short_quote_is_extended_regardless_of_similarity(reef: Passage) -> None:
-    (source,) = select_quotes([make_hit(reef, 0.0, 0.1, 0.2, 0.0, 0.9)])
-    assert source.quote.startswith("Reef-building corals")
+def test_quote_stops_at_exercises(reef: Passage) -> None:
+    source = quote_around(replace(reef, non_answers=frozenset({1, 4})), "expel")
+    assert source.quote.startswith("Reef-building")
+    assert source.quote.endswith("turn white.")
+    assert emphasised(source).startswith("When the water")
+
+
+@pytest.mark.parametrize("counts", [(8, 19, 8), (4, 15, 6, 17, 3)])
+def test_passages_end_where_paragraphs_do(counts: tuple[int, ...]) -> None:
+    sentence = "The tide carries sand along the whole coast each day. "
+    page = "\n\n".join(f"{sentence * count}So the paragraph ends here." for count in counts)
+    assert all(passage.text.endswith("ends here.") for passage in chunk_page(1, 1, page))
+
+
+@pytest.mark.parametrize("columns", [2, 12])
+def test_long_table_is_quoted_as_a_table_with_the_best_row(columns: int) -> None:
+    rows = [[f"Lesson number {number} is on", *"x" * columns] for number in range(200)]
+    for passage in chunk_page(1, 1, "\n".join(map(table_row, rows))):
+        lesson = passage.sentence(-1).partition(" is on")[0]
+        source = quote_around(passage, lesson)
+        assert len(source.quote) <= MAX_PASSAGE_LENGTH
+        assert all(line.startswith("|") for line in source.quote.splitlines())
+        assert emphasised(source).startswith(lesson)
 
 
 def test_quote_is_verbatim_and_within_length_limit() -> None:
@@ -70,7 +92,7 @@ def test_quote_is_verbatim_and_within_length_limit() -> None:
         for _ in range(20):
             (source,) = select_quotes([make_hit(passage, *(rng.random() for _ in passage.sentences))])
             assert " ".join(source.quote.split()) in plain
-            assert 0 < len(" ".join(source.quote.split())) <= MAX_QUOTE_CHARS
+            assert 0 < len(" ".join(source.quote.split())) <= MAX_PASSAGE_LENGTH
     assert page in plain
 
 
@@ -78,11 +100,11 @@ def test_overlong_sentence_is_truncated_at_word_boundary() -> None:
     text = "word " * 400
     passage = Passage(1, 1, 0, text[:-1], ((0, len(text) - 1),))
     (source,) = select_quotes([make_hit(passage, 0.5)])
-    assert len(source.quote) <= MAX_QUOTE_CHARS
+    assert len(source.quote) <= MAX_PASSAGE_LENGTH
     assert source.quote.endswith("word")
     unbroken = Passage(1, 1, 0, "x" * 2000, ((0, 2000),))
     (source,) = select_quotes([make_hit(unbroken, 0.5)])
-    assert source.quote == "x" * MAX_QUOTE_CHARS
+    assert source.quote == "x" * MAX_PASSAGE_LENGTH
 
 
 def test_quotes_keep_rank_order_and_are_deduplicated(reef: Passage) -> None:

@@ -170,8 +170,7 @@ def test_explain_asks_for_the_answer_that_the_model_could_not_give(
 
         say(mia, "What is a restriction enzyme?")
         mia.wait_for_text("The course materials do not mention: restriction.")
-        mia.press("ask.exchange.4.yes")
-        assert answer(mia, 5).sources
+        assert answer(mia, 4).sources
     assert len(prompts) == 3, "nothing is generated about a word that the course lacks"
     assert explained.generated_text.startswith(GENERATED)
     assert explained.exchange is not None
@@ -204,7 +203,7 @@ def test_student_revises_for_a_test(
     assert explanation.question.endswith("Correct answer: It loses its shape")
     assert explanation.attached_text == "My answer: It dies"
     assert explanation.sources[0].title == "Enzyme conditions"
-    assert explanation.generated_text == (generated and f"{generated} [1]")
+    assert explanation.generated_text == generated
 
     visit(mia, Route("ask", biology.course, "Biology"))
     assert {source.title for source in say(mia, "summarise week 2").sources} == {

@@ -11,7 +11,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QPushButton
 
 from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.sources import build_source, list_documents
+from lms_desktop.client.courses.sources import Source, build_source, list_documents
 from lms_desktop.client.messages import threads as questions_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import ExchangeState, state_from_exchange
@@ -331,6 +331,16 @@ def test_confirming_borderline_question_resends_it(mia: Actor) -> None:
     show_exchange(mia, state)
     mia.press("ask.exchange.1.yes", settle=False)
     assert started == [(state.question, True)]
+
+
+def test_only_match_has_its_best_sentence_in_bold_and_cannot_be_confirmed(mia: Actor) -> None:
+    source = Source(9, 3, "Ice floats. It is less dense.", emphasis=(12, 29))
+    state = replace(sample_conversations.states()["borderline"], nearest=source, reason_code="only_match")
+    show_exchange(mia, state)
+    document = mia.find("ask.exchange.1.nearest.quote").document()
+    assert document.find("dense").charFormat().font().bold()
+    assert not document.find("floats").charFormat().font().bold()
+    assert mia.page.findChild(QPushButton, "ask.exchange.1.yes") is None
 
 
 def test_attached_work_is_sent_with_question(mia: Actor, tmp_path: Path) -> None:
