@@ -738,7 +738,7 @@ class ArchiveDamage(Extensible):
     """
 
     folder: str
-    author: Number
+    author: Count
     timestamp: int
 
 

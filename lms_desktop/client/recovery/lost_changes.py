@@ -91,7 +91,10 @@ class LostChange:
             return _("Course materials were reordered.")
         if isinstance(self.command, TutorConfigure):
             return _("Tutor settings were changed.")
-        return _("A change that was waiting on another computer.")
+        if isinstance(self.command, GradeDraft | GradeCorrect) and self.students:
+            return _("Grade for {name}").format(name=self.students[0])
+        titles = (value for name, value in self.fields() if name == "title" and value)
+        return next(titles, _("A change that was waiting on another computer."))
 
     @property
     def content(self) -> Record | None:

@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -15,11 +16,12 @@ from lms_desktop.client.audit.rejected_text import load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice
 from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError, SignedOutError
 from lms_desktop.client.exports import remember_export
-from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.blobs import StoredFiles, fetch_blob
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.recovery import held_changes, restorer
+from lms_desktop.client.recovery.attachments import open_attachments
 from lms_desktop.client.recovery.held_changes import HeldChange
 from lms_desktop.client.recovery.lost_changes import LostChange, load_lost_changes
 from lms_desktop.client.session import Role, Session
@@ -27,7 +29,8 @@ from lms_desktop.client.submissions import abandoned, working_copies
 from lms_desktop.client.submissions.decryption import read_file_list
 from lms_desktop.client.submissions.submit import has_submitted_since
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import GetCommand, IsBlobLost, ListArchiveDamage
+from lms_desktop.protocol.local import MAX_LABEL_LENGTH, GetCommand, IsBlobLost, ListArchiveDamage, Submit
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.people.people import get_person_keys
@@ -52,7 +55,8 @@ class UnsentItem:
         text: The content of a rejected message.
         change: Set for a lost or held change.
         notice: Set if the ledger has recorded a rejection.
-        open_files: Opens the files of the user's own submission.
+        open_files: Opens the files of the user's own submission, or a change's attachments if it has any.
+        resend: Queues a lost submission as it was signed. Raises `ClientError`.
         is_locked: It needs another of the user's passphrases.
         is_replaced: The student has submitted again since.
         is_error: It stands for a part of the list that could not be loaded.
@@ -67,7 +71,8 @@ class UnsentItem:
     text: str = ""
     change: LostChange | None = None
     notice: RejectionNotice | None = None
-    open_files: Callable[[], Awaitable[StoredFiles]] | None = None
+    open_files: Callable[[], Awaitable[StoredFiles | None]] | None = None
+    resend: Callable[[], Awaitable[None]] | None = None
     is_locked: bool = False
     is_replaced: bool = False
     is_error: bool = False
@@ -75,7 +80,7 @@ class UnsentItem:
     @property
     def can_send(self) -> bool:
         """Whether the user may send it again or, if it is held, accept it."""
-        return self.change is not None and not self.change.manual_reason
+        return self.resend is not None or (self.change is not None and not self.change.manual_reason)
 
     @property
     def is_held(self) -> bool:
@@ -167,8 +172,11 @@ class UnsentWork:
             "The school was restored without this change. If you send it again, others will see what you "
             "had sent or published."
         )
-        for change in (await load_lost_changes(self._session)).own:
-            yield _describe_change(change, self._name, _("Lost"), why)
+        changes = (await load_lost_changes(self._session)).own
+        for change in changes:
+            item = _describe_change(change, self._name, _("Lost"), why)
+            item.open_files = partial(open_attachments, self._session, change, changes)
+            yield item
 
     async def _held_changes(self) -> AsyncIterator[UnsentItem]:
         for change in await held_changes.load_held_changes(self._session):
@@ -177,7 +185,10 @@ class UnsentWork:
             if change.is_outdated:
                 status = _("Changed since")
                 why += " " + _("Another version has been saved since. Accepting this change replaces it.")
-            yield _describe_change(change, change.row.author_name, status, why.strip())
+            item = _describe_change(change, change.row.author_name, status, why.strip())
+            if not change.comparison.note:
+                item.open_files = partial(open_attachments, self._session, change)
+            yield item
 
     async def _lost_submissions(self) -> AsyncIterator[UnsentItem]:
         being_resent = await self._session.uncommitted_ids()
@@ -193,12 +204,29 @@ class UnsentWork:
             if await has_submitted_since(self._session, command.assignment, command.queued_at):
                 item.is_replaced = True
                 item.status = _("Submitted again")
+            elif await self._can_resend(envelope, command):
+                item.resend = partial(self._resend, envelope, command.manifest, submission.title)
             elif command.attempt is None:
                 item.why += " " + _("Save a copy, check the files and submit them again.")
             else:
                 item.why += " " + _("Ask your instructor for another attempt.")
             await self._add_files(item, envelope, submission.course)
             yield item
+
+    async def _can_resend(self, envelope: Envelope, command: Submission) -> bool:
+        """A replaced key may have been stolen, so the student must check the files that it signed."""
+        session = self._session
+        await session.wait_for_keys()
+        is_own = envelope.verify(session.cluster_id, session.keys.signing.public)
+        return is_own and bool(await session.query(get_assignment, command.assignment))
+
+    async def _resend(self, envelope: Envelope, manifest: bytes, title: str) -> None:
+        link = self._session.link
+        await fetch_blob(link, manifest)
+        queued = await link.call(Submit(envelope.raw, manifest, title[:MAX_LABEL_LENGTH]))
+        if queued.code:
+            hint = _("Save a copy, check the files and submit them again.")
+            raise ClientError(outcome_message(queued.code), hint=hint)
 
     async def _add_files(self, item: UnsentItem, envelope: Envelope, course_id: int) -> None:
         command = decode(Submission, envelope.body)
@@ -315,7 +343,7 @@ def _describe_notice(notice: RejectionNotice) -> UnsentItem:
 async def save_copies(
     session: Session, items: Sequence[UnsentItem], folder: Path, describe: Callable[[UnsentItem], str]
 ) -> None:
-    """Save each submission's files in a new subfolder, and what `describe` says of other items as text.
+    """Save each item's files in a new subfolder, and what `describe` says of all but submissions as text.
 
     Raises:
         ClientError: Some are locked, or could not be read or written. The others have been saved.
@@ -325,13 +353,15 @@ async def save_copies(
         try:
             if item.is_locked:
                 raise CannotDecryptError(_("Enter the passphrase that you had at the time."))
-            if item.open_files is not None:
-                path = await save_all(await item.open_files(), folder / portable_name(item.what))
-            else:
+            if item.change is not None or item.open_files is None:
                 path = folder / portable_name(item.what, suffix=".txt", max_bytes=100)
                 path = await asyncio.to_thread(working_copies.unique_path, path)
                 await asyncio.to_thread(write_file, path, describe(item).encode())
-            await remember_export(session, path)
+                await remember_export(session, path)
+            files = await item.open_files() if item.open_files else None
+            if files is not None:
+                path = await save_all(files, folder / portable_name(item.what, max_bytes=100))
+                await remember_export(session, path)
         except ClientError as error:
             errors.setdefault(item.what, error)
     if errors:

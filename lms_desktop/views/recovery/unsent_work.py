@@ -8,7 +8,7 @@ from PySide6.QtCore import QItemSelection, QItemSelectionModel
 from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.passphrases import open_earlier_keys, recover_earlier_work
@@ -151,9 +151,9 @@ class UnsentWorkDialog(Dialog):
             self.accept()
             return
         for item in items:
-            if item.change and item.key in self._failures:
+            if item.key in self._failures:
                 item.status = _("Not accepted") if item.is_held else _("Not sent")
-                item.why = self._failures[item.change.command_id.reference]
+                item.why = self._failures[int(item.key)]
         has_held = any(item.is_held for item in items)
         warning = _(
             "Held changes arrived after their course was archived, or after their author's passphrase was "
@@ -216,12 +216,19 @@ class UnsentWorkDialog(Dialog):
         session = self._session
         changes = [item.change for item in items if item.change]
         held = [change for change in changes if isinstance(change, HeldChange)]
+        self._failures = {}
         if held:
             self._failures = await accept_held_changes(session, held, on_progress=self._show_progress)
-        else:
+        elif changes:
             await confirm_changes(self, self._context, await preview_restore(session, changes))
             self._failures = await restore_changes(session, changes, on_progress=self._show_progress)
-        count = len(changes) - len(self._failures)
+        for item in items:
+            if item.resend is not None:
+                try:
+                    await item.resend()
+                except ClientError as error:
+                    self._failures[int(item.key)] = f"{error.message} {error.hint}"
+        count = len(items) - len(self._failures)
         if count:
             self.messages.success(ngettext("{n} change saved", "{n} changes saved", count).format(n=count))
         await self._reload()

@@ -2,9 +2,12 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import create_classroom, submit_file
@@ -33,8 +36,8 @@ async def lose_essay(school: DemoSchool) -> str:
 
 
 @pytest.mark.slow
-def test_student_saves_lost_files_from_settings(
-    school: DemoSchool, run: Runner, open_app, tmp_path: Path
+def test_student_saves_lost_files_even_if_other_work_cannot_be_resent(
+    school: DemoSchool, run: Runner, open_app, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     passphrase = run(lose_essay(school), timeout_s=WAIT_S)
     folder = tmp_path / "recovered"
@@ -51,9 +54,11 @@ def test_student_saves_lost_files_from_settings(
     student.press("unsent_work.unlock", settle=False)
     student.wait_until(lambda: "passphrase" in dialog.error_banner.text())
 
+    monkeypatch.setattr(LostSubmissionMonitor, "recover", AsyncMock(side_effect=ClientError("Not resent.")))
     student.type("unsent_work.passphrase", passphrase)
     student.press("unsent_work.unlock", settle=False)
     student.wait_until(lambda: not dialog.table.selected_row().is_locked)
+    student.wait_until(lambda: "Not resent." in dialog.error_banner.text())
     student.wait_until(student.find("unsent_work.save").isEnabled)
     student.press("unsent_work.save", settle=False)
     student.choose_file(folder)
