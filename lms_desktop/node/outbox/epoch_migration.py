@@ -23,6 +23,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.system import filesystem
 
 
 def migrate_outbox(
@@ -42,7 +43,7 @@ def migrate_outbox(
             meaning. It is ignored if an accepted item is missing, which shows that the log was once longer.
 
     Raises:
-        sqlite3.Error: The disk cannot be written.
+        OSError, sqlite3.Error: The disk cannot be written.
     """
     path = folder / outbox_db.FILE_NAME
     if not path.exists():
@@ -55,7 +56,7 @@ def migrate_outbox(
         return
     with contextlib.closing(db):
         if not (archive / outbox_db.FILE_NAME).exists():
-            db.execute("VACUUM INTO ?", (str(archive / outbox_db.FILE_NAME),))
+            _copy_atomically(db, archive / outbox_db.FILE_NAME)
         db.execute("BEGIN IMMEDIATE")
         items = list(map(Item.from_row, db.execute(SELECT_ITEMS)))
         is_continued = keeps_pending and all(has_outcome(item.key) for item in items if item.code == 0)
@@ -84,6 +85,18 @@ def migrate_outbox(
         db.execute("INSERT OR REPLACE INTO outbox_earlier_receipts SELECT * FROM outbox_receipts")
         db.execute("DELETE FROM outbox_receipts")
         db.execute("COMMIT")
+
+
+def _copy_atomically(db: sqlite3.Connection, path: Path) -> None:
+    """An interrupted `VACUUM INTO` leaves an incomplete file, which must not pass for the copy."""
+    partial = path.with_suffix(".partial")
+    for leftover in path.parent.glob(f"{partial.name}*"):
+        filesystem.remove(leftover)
+    db.execute("VACUUM INTO ?", (str(partial),))
+    with partial.open("r+b") as file:
+        filesystem.fsync(file)
+    filesystem.replace(partial, path)
+    filesystem.fsync_directory(path.parent)
 
 
 def _is_rejected_submission(item: Item) -> bool:

@@ -152,7 +152,16 @@ def _read_archives(
 def _reporting(on_damage: OnDamage, damage: ArchiveDamage) -> Iterator[None]:
     try:
         yield
-    except (NodeError, InvalidDataError, OSError, sqlite3.Error, LookupError, ValueError) as error:
+    except (
+        NodeError,
+        InvalidDataError,
+        OSError,
+        sqlite3.Error,
+        segment_format.SegmentCorruptError,
+        LookupError,
+        TypeError,
+        ValueError,
+    ) as error:
         _log.error("part of %s cannot be read: %s", damage.folder, type(error).__name__)
         on_damage(damage)
 
@@ -166,13 +175,29 @@ def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
 def _read_folder(
     data_dir: Path, folder: Path, read: Callable[[_AbandonedHistory], Iterator[T]], on_damage: OnDamage
 ) -> Iterator[T]:
-    # The machine that the school was recovered from keeps its ledger and archives only its outbox.
-    source = folder if (folder / database.LEDGER_FILE).exists() else data_dir
-    with (
-        _connect(source / database.LEDGER_FILE) as db,
-        _connect(data_dir / database.LEDGER_FILE) as current_db,
-    ):
-        log = _open_log(db, source)
+    """Read a folder with its own ledger, or else a damaged one. Without either, only its outbox is read."""
+    archived = folder / database.LEDGER_FILE
+    for path in (archived, *database.list_quarantined(archived), data_dir / database.LEDGER_FILE):
+        with _reporting(on_damage, ArchiveDamage(folder.name, 0, 0)):
+            if path.exists() and _has_entries(path):
+                yield from _read_history(data_dir, folder, path, read, on_damage)
+                return
+
+
+def _has_entries(path: Path) -> bool:
+    with _connect(path) as db:
+        return db.execute("SELECT 1 FROM ledger_state WHERE applied").fetchone() is not None
+
+
+def _read_history(
+    data_dir: Path,
+    folder: Path,
+    ledger: Path,
+    read: Callable[[_AbandonedHistory], Iterator[T]],
+    on_damage: OnDamage,
+) -> Iterator[T]:
+    with _connect(ledger) as db, _connect(data_dir / database.LEDGER_FILE) as current_db:
+        log = _open_log(db, ledger.parent)
         last = min(select_int(tables, "SELECT applied FROM ledger_state") for tables in (db, current_db))
         fork = bisect_left(
             range(1, last + 1),

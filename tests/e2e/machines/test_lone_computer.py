@@ -14,13 +14,16 @@ from lms_desktop.client.machines.machines import dismiss_missing_files, load_ove
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.blobs.small_objects import DATABASE_FILE
+from lms_desktop.node.latest_values.store import ValueQuota, ValueStore, read_snapshot
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import EntryType
 from lms_desktop.protocol.local import GetAbandonedSubmission
 from lms_desktop.school.courses.assignments import get_assignment
-from lms_desktop.trust.envelope import Envelope, decode_payload
+from lms_desktop.school.people.people import PersonSetActive, get_person_keys
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, decode_payload
+from lms_desktop.trust.latest_value import LatestValue
 from tests.e2e.lab import Classroom, has_blob, new_assignment, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
@@ -121,3 +124,32 @@ async def test_repair_offers_waiting_changes_with_files_that_only_the_stick_has(
         assert (await load_lost_changes(teacher)).pending
         assert await new.link.call(GetAbandonedSubmission(classroom.students[0].person.number, 0))
         assert has_blob(new, manifest)
+
+
+@async_test
+async def test_outbox_and_autosaves_survive_a_rebuild(classroom: Classroom) -> None:
+    (only,) = classroom.school.nodes
+    session = classroom.admin
+    author = session.person.number
+    student = classroom.students[0].person.number
+    key = session.keys.signing
+    now_ms = await session.now_ms()
+    command = PersonSetActive(student, False)
+    envelope = Envelope(author, b"s" * CLIENT_SESSION_BYTES, 0, command.KIND, command.body())
+    item = outbox_db.Item(envelope.sign(session.cluster_id, key), None, "", now_ms)
+    value = LatestValue("text", 1, author, b"", 0, 1, now_ms, 3600, b"x").sign(session.cluster_id, key)
+    only.stop()
+    with closing(outbox_db.connect(only.data / outbox_db.FILE_NAME)) as db:
+        db.execute(outbox_db.INSERT_ITEM, item.to_row())
+    values = ValueStore(only.data, session.cluster_id, lambda: now_ms, ValueQuota())
+    await values.put(value, key.public, is_local=True)
+    await values.close()
+    lose_sector(only.data, "school_assignments")
+    await only.restart()
+
+    async def is_sent() -> bool:
+        return not (await session.query(get_person_keys, student))[0].active
+
+    await eventually(is_sent)
+    assert Alarm.TABLES_REBUILT in await alarms(only)
+    assert value.raw in dict(read_snapshot(only.data, session.cluster_id))

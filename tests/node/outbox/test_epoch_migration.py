@@ -1,15 +1,17 @@
 """Which outbox items are carried into a new epoch."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock, patch
 
 import pytest
 
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.outbox import epoch_migration
+from lms_desktop.node.outbox import epoch_migration, outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.recovery import archive
@@ -242,3 +244,19 @@ def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
     assert asyncio.run(read_states(tmp_path / HANDOFF_DIR)) == {(held.client_session, 0): STALE}
     (archive_folder,) = tmp_path.glob("before-*")
     assert asyncio.run(read_states(archive_folder))[lost.client_session, 0] == DURABLE
+
+
+def test_a_copy_that_a_power_cut_interrupted_is_made_again(tmp_path: Path) -> None:
+    school = LogBuilder()
+    author = school.author(school.admin.number, school.admin.key)
+    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, PersonSetActive(4, False), PENDING)]))
+    folder = archive.create_archive_folder(tmp_path)
+
+    def cut_power(_sql: str, paths: tuple[str]) -> None:
+        Path(paths[0]).write_bytes(b"SQLite format 3")
+        raise OSError
+
+    with patch.object(outbox_db, "connect", return_value=Mock(execute=cut_power)), suppress(OSError):
+        epoch_migration.migrate_outbox(tmp_path, folder, empty_ledger)
+    epoch_migration.migrate_outbox(tmp_path, folder, empty_ledger)
+    assert list(asyncio.run(read_states(folder)).values()) == [PENDING]
