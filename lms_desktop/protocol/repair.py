@@ -203,6 +203,9 @@ class RepairPlan(Record):
         people: The `list_keys_by_username` rows for the requested username.
         kit: The principal ID and signing key of the recovery kit, unless it may not repair.
         proofs: (author, this machine's signature of `recovery_statement`) for those people and the kit.
+        member_keys: The signing keys of the machines whose backups may supply waiting changes.
+        witness_keys: Those whose backups may also supply autosaves, whose times their authors do not sign.
+        pending_kit: The printed ID of a recovery kit that is in its waiting period, and who printed it.
     """
 
     action: RepairAction
@@ -220,6 +223,9 @@ class RepairPlan(Record):
     people: msgspec.Raw
     kit: tuple[int, bytes] | None
     proofs: Annotated[tuple[tuple[int, bytes], ...], _LIST]
+    member_keys: Annotated[tuple[Hash, ...], _LIST] = ()
+    witness_keys: Annotated[tuple[Hash, ...], _LIST] = ()
+    pending_kit: tuple[str, str] | None = None
 
 
 class PlanRepair(RepairRequest[RepairPlan]):
@@ -230,8 +236,8 @@ class PlanRepair(RepairRequest[RepairPlan]):
     username: str
 
 
-class AddSavedWork(RepairRequest[int]):
-    """Add a backup part with autosaves or waiting changes. Responds with how many changes are withheld."""
+class AddSavedWork(RepairRequest[tuple[int, int]]):
+    """Add a backup part with autosaves or waiting changes. Responds with the changes (offered, withheld)."""
 
     content: bytes
     is_waiting: bool
@@ -257,8 +263,8 @@ class ListMissingFiles(RepairRequest[Annotated[tuple[Text, ...], _LIST]]):
     """Name the files that no source has."""
 
 
-class FinishRepair(RepairRequest[None]):
-    """Carry out the plan. Unless that only adds files, the node restarts.
+class FinishRepair(RepairRequest[bool]):
+    """Carry out the plan. Responds with whether the node restarts.
 
     Attributes:
         approval: An administrator's or the kit's signature of `repair_approval_statement`.

@@ -205,8 +205,7 @@ class Repair:
         warnings = self._compare_state(plan)
         self._signer = await self._unlock(plan)
         self._on_progress(_("Collecting files ..."))
-        if plan.action is RepairAction.NEW_EPOCH:
-            warnings += await self._add_saved_work()
+        warnings += await self._add_saved_work(plan)
         for _round in range(2):  # A file's manifest and its chunks may be in different sources.
             await self._add_files()
         missing = await self._send(steps.ListMissingFiles(self._token))
@@ -217,6 +216,8 @@ class Repair:
     def _compare_state(self, plan: RepairPlan) -> list[str]:
         """If one release derives two states from an intact log, the writer's tables were damaged."""
         for path, header in self._backups.items():
+            if header.machine_public not in plan.witness_keys:
+                continue
             if header.head == plan.history.head and header.digest not in (None, plan.digest):
                 if header.program == __version__:
                     return [_(DAMAGED_STATE_WARNING)]
@@ -250,22 +251,36 @@ class Repair:
         row = await select_account(self._cluster_id, administrators, self._keys.passphrase)
         return row.person, (await unwrap_keys(self._cluster_id, row, self._keys.passphrase)).signing
 
-    async def _add_saved_work(self) -> list[str]:
+    async def _add_saved_work(self, plan: RepairPlan) -> list[str]:
         """Send the autosaves and waiting changes of each machine's newest backup that has them all."""
         warnings = []
         finished = set()
+        needs_values = plan.action is RepairAction.NEW_EPOCH
         for path, header in self._backups.items():
-            if header.machine in finished:
+            signer = header.machine_public  # Anyone can make a backup that the kit opens.
+            if needs_values and signer not in plan.witness_keys:
+                warnings.append(
+                    _("A backup was not made by a trusted storage computer, so its autosaves are left out.")
+                )
+            if signer in finished or signer not in plan.member_keys:
                 continue
             reader = await self._open(path)
-            for contents, is_waiting in ((reader.values(), False), (reader.waiting(), True)):
+            values = reader.values() if needs_values and signer in plan.witness_keys else iter(())
+            for contents, is_waiting in ((values, False), (reader.waiting(), True)):
                 async for content in _iterate(contents):
-                    if await self._send(steps.AddSavedWork(self._token, content, is_waiting)):
+                    offered, withheld = await self._send(steps.AddSavedWork(self._token, content, is_waiting))
+                    if offered and not needs_values:
+                        text = _(
+                            "A backup has changes that never arrived. Ask their authors to sign in at this "
+                            "computer and open Unsent work."
+                        )
+                        warnings.append(text)
+                    if withheld:
                         warnings.append(_("Some unsent changes in the backup can no longer be sent."))
             if reader.damaged:
                 warnings.append(_("Some autosaved work that was not submitted yet may be missing."))
             else:
-                finished.add(header.machine)
+                finished.add(signer)
         return warnings
 
     async def _add_files(self) -> None:
@@ -328,10 +343,10 @@ class Repair:
         statement = repair_approval_statement(self._cluster_id, self._token, plan.info, plan.history.head)
         boot = (await link.hello()).nonce
         self._on_progress(_("Repairing ..."))
-        await self._send(
+        is_restarting = await self._send(
             steps.FinishRepair(self._token, KeySignature(approver.public, statement.sign(approver)), envelope)
         )
-        while plan.action is not RepairAction.ADD_FILES:
+        while is_restarting:
             if (await link.hello(timeout_s=RESTART_TIMEOUT_S)).nonce != boot:
                 break
             await asyncio.sleep(POLL_INTERVAL_S)

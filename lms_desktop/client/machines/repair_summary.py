@@ -9,7 +9,7 @@ from lms_desktop.protocol.repair import History, OtherMachine, RepairAction, Rep
 
 CONFLICT_WARNING: Final = N_(
     "The school's records exist in different versions, which cannot be merged. Choose the one to continue. "
-    "Work in the others is set aside, and its authors can send it again."
+    "Work in the others is set aside. Its authors can send it again if a computer still has it."
 )
 UNDO_WARNING: Final = N_(
     "Any later passphrase changes, deactivations and erasures are undone, so repeat them after the repair."
@@ -109,6 +109,13 @@ class RepairSummary:
             )
             lines.append(text.format(count=format_integer(plan.omitted)))
         lines.append(_(UNDO_WARNING))
+        if plan.pending_kit is not None:
+            kit_id, name = plan.pending_kit
+            text = _(
+                "The new recovery kit {id}, printed by {name}, starts its waiting period again. If it was "
+                "cancelled, cancel it again before the next backup, which it could open."
+            )
+            lines.append(text.format(id=kit_id, name=name))
         if plan.others:
             answered = sum(each.has_answered for each in plan.others)
             text = _("Other computers that answered: {count} of {total}.")

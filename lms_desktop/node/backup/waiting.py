@@ -27,7 +27,6 @@ from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import InvalidDataError, decode, encode
 
-ARCHIVE_FOLDER = "before-repair-from-backups"
 _SELECT_WAITING = """
 SELECT envelope, queued_ms FROM outbox_items WHERE code IS NULL OR (code = 0 AND position > ?)
 ORDER BY queued_ms, author, client_session, seq
@@ -110,7 +109,7 @@ def offer_waiting_changes(data: Path, ledger: LedgerView, content: bytes) -> Off
     unsent = [item for item in map(_to_item, batch.changes) if ledger.outcome(*item.key) is None]
     offered = [item for item in unsent if _may_offer(ledger, batch, item)]
     if offered:
-        folder = data / ARCHIVE_FOLDER
+        folder = data / outbox_db.FROM_BACKUPS_FOLDER
         folder.mkdir(mode=0o700, exist_ok=True)
         with closing(outbox_db.connect(folder / outbox_db.FILE_NAME)) as db, db:
             db.execute("BEGIN IMMEDIATE")

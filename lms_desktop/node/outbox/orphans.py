@@ -24,7 +24,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_ti
 from lms_desktop.node.outbox.abandoned_work import AbandonedWork
 from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans, read_submissions
 from lms_desktop.node.outbox.outbox import Outbox
-from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.node.outbox.outbox_db import FROM_BACKUPS_FOLDER, Item
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol import local
@@ -62,7 +62,7 @@ class _Pending:
 
 
 class OrphanTracker:
-    """Collects orphaned commands and serves them to apps and peers. Idle in the first epoch."""
+    """Collects orphaned commands and serves them to apps and peers. Idle until the first repair."""
 
     def __init__(self, me: LocalMachine, host: RaftHost, outbox: Outbox, server: LocalServer) -> None:
         self._me = me
@@ -77,7 +77,7 @@ class OrphanTracker:
         self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
         self._abandoned = AbandonedWork(host.ledger)
         self._damage: tuple[local.ArchiveDamage, ...] = ()
-        self.loaded = me.cluster.epoch <= 1
+        self.loaded = me.cluster.epoch <= 1 and not (me.folder / FROM_BACKUPS_FOLDER).exists()
         """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
         self._caught_up = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -94,7 +94,7 @@ class OrphanTracker:
         )
 
     def start(self) -> None:
-        """Start collecting orphans in the background, unless the school is in its first epoch."""
+        """Start collecting orphans in the background, unless no repair has left any."""
         if not self.loaded:
             self._host.on_applied(self._on_applied)
             self._host.on_applied(self._abandoned.on_applied)

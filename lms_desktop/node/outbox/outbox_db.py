@@ -26,6 +26,8 @@ INSERT_ITEM = "INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?
 """Stores a result of `Item.to_row`."""
 
 FILE_NAME = "outbox.db"
+FROM_BACKUPS_FOLDER = "before-repair-from-backups"
+"""The archive folder whose outbox has the waiting changes that repairs found in backups."""
 _VERSION_1: Final = """
 CREATE TABLE outbox_items (
     author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,

@@ -5,6 +5,7 @@ can be repeated, so after a power cut the next boot finishes the job. The previo
 """
 
 import asyncio
+import sys
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -46,6 +47,8 @@ from lms_desktop.wire import decode
 
 STAGING_FOLDER: Final = "repair"
 _KEEP_OUTBOX_FILE: Final = "keep-outbox"
+_NO_QUOTA: Final = ValueQuota(sys.maxsize, sys.maxsize, sys.maxsize, sys.maxsize)
+"""Each source kept within the quota, but together they can exceed it. That must not prevent the boot."""
 
 
 def start_epoch(
@@ -155,9 +158,8 @@ async def _install_work(staging: Path, previous: Path, cluster: ClusterInfo, clo
         archive.migrate_outboxes(
             folder, previous, lambda key: ledger.outcome(*key) is not None, keeps_pending=keeps_pending
         )
-        for path in _parts(staging, "waiting"):
-            offer_waiting_changes(folder, ledger, filesystem.read(path))
-        values = ValueStore(folder, cluster.cluster_id, clock.utc_ms, ValueQuota())
+        install_waiting_changes(staging, ledger)
+        values = ValueStore(folder, cluster.cluster_id, clock.utc_ms, _NO_QUOTA)
         try:
             for path in _parts(staging, "values"):
                 puts = []
@@ -168,6 +170,14 @@ async def _install_work(staging: Path, previous: Path, cluster: ClusterInfo, clo
                     raise disk_full_error(staging)
         finally:
             await values.close()
+
+
+def install_waiting_changes(staging: Path, ledger: Ledger) -> int:
+    """Have the node offer the staged waiting changes from its next start. Return their number."""
+    return sum(
+        offer_waiting_changes(staging.parent, ledger, filesystem.read(path)).offered
+        for path in _parts(staging, "waiting")
+    )
 
 
 def move_files(staging: Path, store: BlobStore) -> None:

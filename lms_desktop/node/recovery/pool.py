@@ -26,6 +26,7 @@ from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, is_timestamp_in_order
 from lms_desktop.protocol.repair import BATCH_BYTES, BATCH_ITEMS, History, LogSeal, batches
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.machines.lifecycle import get_school, list_epochs
 from lms_desktop.school.records import linked_blob_manifests
@@ -76,6 +77,9 @@ class Pool:
         self.folder = folder
         self._cancelled = cancelled
         self._verdicts: dict[LogSeal, History | None] = {}
+        self._storage_keys: dict[bytes, dict[int, bytes]] = {}  # by head, then by machine
+        self._last_purge: dict[bytes, int] = {}  # the index of a history's last purge by a person, by head
+        self._invalid_heads: set[bytes] = set()
         with ExitStack() as stack:
             self._db = stack.enter_context(closing(sqlite3.connect(folder / "pool.db")))
             self._db.executescript(_SCHEMA)
@@ -122,6 +126,7 @@ class Pool:
         """Keep the entries that continue a branch. Return the last one whose head is now in the pool.
 
         A whole entry is preferred to its erased form, which has no signature. A real purge erases it again.
+        The hash chain does not cover an erased form, so the first one stays unless it has failed to replay.
         """
         self.check_can_continue()
         for entry in entries:
@@ -134,10 +139,12 @@ class Pool:
                     entry.type, entry.timestamp, timestamp
                 )
                 if is_in_order and next_head(head, *fields, digest) == entry.head:
+                    has_failed = entry.head in self._invalid_heads
                     self._db.execute(
                         "INSERT INTO entries VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (head) DO UPDATE"
-                        " SET payload = excluded.payload, is_erased = excluded.is_erased WHERE is_erased",
-                        (*fields, entry.payload, entry.head, head, is_erased(entry.payload)),
+                        " SET payload = excluded.payload, is_erased = excluded.is_erased"
+                        " WHERE is_erased AND (NOT excluded.is_erased OR ?)",
+                        (*fields, entry.payload, entry.head, head, is_erased(entry.payload), has_failed),
                     )
         return next((entry for entry in reversed(entries) if self.contains(entry.head, entry)), None)
 
@@ -167,7 +174,10 @@ class Pool:
         storage.commit()
         if ledger.outdated:  # An older seal must not win because this release cannot read the newer one.
             raise RepairError(translatable(Alarm.OUTDATED.message), hint=translatable(Alarm.OUTDATED.remedy))
-        return ledger.first_unverified_erasure() or (None if ledger.head == head else ledger.applied + 1)
+        invalid = ledger.first_unverified_erasure() or (None if ledger.head == head else ledger.applied + 1)
+        sql = "SELECT head FROM branch JOIN entries USING (idx, head) WHERE idx >= ? AND is_erased"
+        self._invalid_heads = {each for (each,) in self._db.execute(sql, (invalid,))}
+        return invalid
 
     def head_at_time(self, until_ms: int) -> bytes:
         """Return the head that the replayed branch had at a time. Raises `RepairError` before its start."""
@@ -190,14 +200,29 @@ class Pool:
         for seal in self.complete(seals):
             end = self._without_no_ops(seal) if histories else seal
             later = [history for history in histories if self.contains(history.head, end)]
-            if any(history.is_from_storage for history in later):
+            if any(self._supersedes(history, seal) for history in later):
                 continue
-            if seal not in self._verdicts:
-                self._verdicts[seal] = self._verify(seal)
-            history = self._verdicts[seal]
+            history = self._verdict(seal)
             if history and history.signer not in excluded and (history.is_from_storage or not later):
                 histories = [*(other for other in histories if other.head != history.head), history]
         return histories
+
+    def _supersedes(self, later: History, seal: LogSeal) -> bool:
+        """Return whether a history that continues a seal's log may be offered in its place.
+
+        A forged tombstone can add an administrator, who signs its purge and then adds a storage node. After a
+        purge, the signer must therefore have been a storage node already.
+        """
+        if not later.is_from_storage:
+            return False
+        if self._last_purge[later.head] <= seal.index or self._verdict(seal) is None:
+            return True
+        return self._storage_keys[later.head][later.signer] in self._storage_keys[seal.head].values()
+
+    def _verdict(self, seal: LogSeal) -> History | None:
+        if seal not in self._verdicts:
+            self._verdicts[seal] = self._verify(seal)
+        return self._verdicts[seal]
 
     def _without_no_ops(self, seal: LogSeal) -> LogSeal:
         """Leaders that lose their quorum leave different no-ops behind, which are no conflict."""
@@ -210,6 +235,11 @@ class Pool:
         ledger = self.ledger
         if self.replay(seal.head) is not None:
             return None
+        sql = "SELECT coalesce(max(position), 0) FROM school_audit WHERE kind = ? AND code = 0"
+        self._last_purge[seal.head] = select_int(ledger.db, sql, (Purge.KIND,))
+        self._storage_keys[seal.head] = {
+            each.number: each.signing_public for each in ledger.machines() if each.storage_node
+        }
         announcement = ledger.verify_announcement(seal.announcement)
         for machine in ledger.machines():
             if (

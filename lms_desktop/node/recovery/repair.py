@@ -13,7 +13,7 @@ import sqlite3
 import threading
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -33,7 +33,13 @@ from lms_desktop.node.recovery.notices import EpochNotifier, last_work_index
 from lms_desktop.node.recovery.pool import Pool, RepairError
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.node.recovery.search import MAX_ROUNDS, Ask, Search
-from lms_desktop.node.recovery.sources import DataFolderSource, is_administrator_key, is_kit_key
+from lms_desktop.node.recovery.sources import (
+    DataFolderSource,
+    is_administrator_key,
+    is_kit_key,
+    last_known_tables,
+    may_approve_repair,
+)
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo
@@ -44,7 +50,7 @@ from lms_desktop.protocol.peers import Header, Peer
 from lms_desktop.protocol.repair import History, KeySignature, LogSeal, OtherMachine, RepairAction, RepairPlan
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import list_keys_by_username
-from lms_desktop.school.people.recovery_kit import registered_kit
+from lms_desktop.school.people.recovery_kit import KitStatus, list_kits, registered_kit
 from lms_desktop.school.rules import get_principal, next_principal_id
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
@@ -103,9 +109,11 @@ class RepairService:
             if isinstance(request, repair.FinishRepair):
                 if self._locate(job.cluster_id).member is not job.site.member:
                     raise _changed_error()
-                action = await job.finish(request)
+                needs_restart = await job.finish(request)
                 await self.close()
-                return None if action is RepairAction.ADD_FILES else self._restart_node()
+                if needs_restart:
+                    self._restart_node()
+                return needs_restart
             if isinstance(request, repair.CancelRepair):
                 return await self.close()
             return await job.steps[type(request)](request)
@@ -354,6 +362,9 @@ class _Repair:
         people = list_keys_by_username(db, username)
         kit = get_principal(db, registered_kit(db) or 0)
         authors = [row.person for row in people] + ([kit.number] if kit else [])
+        members = [each for each in pool.ledger.machines() if each.number not in self._excluded]
+        witnesses = [each for each in members if each.storage_node or each.number == history.signer]
+        pending = next((each for each in list_kits(db) if each.status is KitStatus.PENDING), None)
         return RepairPlan(
             action=action,
             school=get_school(db)[0].name,
@@ -386,6 +397,9 @@ class _Repair:
                 )
                 for author in authors
             ),
+            member_keys=tuple(each.signing_public for each in members),
+            witness_keys=tuple(each.signing_public for each in witnesses),
+            pending_kit=(pending.printed_id, pending.author_name) if pending else None,
         )
 
     def _choose_identity(self) -> FirstMachine:
@@ -396,23 +410,25 @@ class _Repair:
         self._identity = start_boot(self._folder) if info.signing_public in removed else self.site.identity
         return self._identity.describe(info.name, info.host, info.port, info.files_port)
 
-    def _add_saved_work(self, request: repair.AddSavedWork) -> int:
+    def _add_saved_work(self, request: repair.AddSavedWork) -> tuple[int, int]:
         pool = self._pool
         pool.check_can_continue()
-        withheld = 0
+        offered = withheld = 0
         if request.is_waiting:
             changes = offer_waiting_changes(self._folder, pool.ledger, request.content)
+            offered = changes.offered
             withheld = changes.withheld
             pool.want_files(changes.blobs)
         else:
             for value, _times in installation.unerased_values(pool.ledger, request.content):
                 pool.want_files(value.blobs)
         installation.stage_saved_work(self._folder, request)
-        return withheld
+        return offered, withheld
 
     # --- Finishing ---
 
-    async def finish(self, request: repair.FinishRepair) -> RepairAction:
+    async def finish(self, request: repair.FinishRepair) -> bool:
+        """Carry out the plan, and return whether the node must restart."""
         plan = self._plan
         member = self.site.member
         if plan is None:
@@ -427,14 +443,15 @@ class _Repair:
             if has_advanced or await self._choose_action() is not plan.action:
                 raise _changed_error()
             await self._run(self._start_epoch, request.envelope, cluster, is_kept and position is not None)
-            return plan.action
+            return True
         assert member is not None
         await self._run(installation.move_files, self._folder, member.store)
+        offered = await self._run(installation.install_waiting_changes, self._folder, self._pool.ledger)
         if plan.action is RepairAction.FOLLOW and cluster.epoch == member.cluster.epoch:
             await member.rebuilder.schedule_rebuild()
         elif plan.action is RepairAction.FOLLOW:
             schedule_resync(self.site.folder, cluster)
-        return plan.action
+        return plan.action is RepairAction.FOLLOW or bool(offered)
 
     def _has_new_work(self) -> bool:
         """Return whether a person's change has arrived here since the search, unknown to the summary."""
@@ -449,22 +466,27 @@ class _Repair:
     async def _authorise(self, plan: RepairPlan, approval: KeySignature) -> None:
         """Require the chosen history's kit, or one of its administrators.
 
-        If that history omits records of this machine, the administrator must be one in those too. Otherwise a
-        former administrator could choose a history from before their dismissal.
+        This machine's own records must know the key too, because the caller supplied that history. It could
+        end before an administrator's dismissal, or add one with a forged tombstone, which has no signature.
         """
         db = self._pool.ledger.db
         member = self.site.member
         is_administrator = not self._goes_back and await self._run(is_administrator_key, db, approval.public)
-        if is_administrator and member is not None and not await self._keeps(self._own_position()):
-            is_administrator = False
-            with suppress(sqlite3.DatabaseError):
-                is_administrator = is_administrator_key(member.host.ledger.db, approval.public)
         statement = repair_approval_statement(self.cluster_id, self.token, plan.info, plan.history.head)
         is_allowed = is_administrator or await self._run(is_kit_key, db, approval.public)
+        if is_allowed and member is not None:
+            try:
+                with last_known_tables(self.site.folder, member.host) as own:
+                    is_allowed = may_approve_repair(own, approval.public)
+            except sqlite3.DatabaseError:
+                is_allowed = not member.host.applied or await self._run(is_kit_key, db, approval.public)
         if not (is_allowed and statement.is_signed_by(approval.public, approval.signature)):
             raise RepairError(
                 translatable("This repair needs the recovery kit"),
-                hint=translatable("Enter the key of the kit that was in use at that time, and search again."),
+                hint=translatable(
+                    "Enter the key of the kit that was in use at that time, and search again. "
+                    "If this computer has been off since that kit was printed, repair on another one."
+                ),
             )
 
     def _cluster_info(self, plan: RepairPlan) -> ClusterInfo:

@@ -6,7 +6,7 @@ The readers skip damage and verify little, because the repair checks every entry
 import asyncio
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,24 +14,25 @@ import msgspec
 
 from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.errors import PeerError
+from lms_desktop.node.errors import NodeError, PeerError
 from lms_desktop.node.recovery.archive import archive_folders
 from lms_desktop.node.recovery.rollback_check import load_announcement
 from lms_desktop.node.replication.learner import ReplicationServer
 from lms_desktop.node.storage import segment_format
-from lms_desktop.node.storage.database import connect_reader
+from lms_desktop.node.storage.database import list_quarantined
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
+from lms_desktop.node.storage.migrations import connect_read_only
 from lms_desktop.node.storage.salvage import readable_rows
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore
-from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.cluster_file import LocalMachine, load_cluster_info
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol import repair
 from lms_desktop.protocol.alarms import Alarm, Capability
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.people.people import Role
-from lms_desktop.school.people.recovery_kit import registered_kit
+from lms_desktop.school.people.recovery_kit import KitStatus, registered_kit
 from lms_desktop.trust.envelope import next_head
 from lms_desktop.trust.statements import repair_grant_statement, repair_read_statement
 
@@ -47,6 +48,32 @@ def is_administrator_key(db: sqlite3.Connection, public: bytes) -> bool:
     sql = """SELECT 1 FROM school_principals JOIN school_people ON person = number
         WHERE public = ? AND active AND role = ?"""
     return db.execute(sql, (public, Role.ADMINISTRATOR)).fetchone() is not None
+
+
+def may_approve_repair(db: sqlite3.Connection, public: bytes) -> bool:
+    """Return whether this is the signing key of an administrator, or of any kit that was not cancelled."""
+    sql = "SELECT 1 FROM school_kits WHERE signing = ? AND status <> ?"
+    return bool(db.execute(sql, (public, KitStatus.CANCELLED)).fetchone()) or is_administrator_key(db, public)
+
+
+@contextmanager
+def last_known_tables(folder: Path, host: RaftHost) -> Iterator[sqlite3.Connection]:
+    """Yield this machine's tables or, if it has none, those that it last set aside. Queries may fail."""
+    if not host.applied:
+        archived = (archive / LEDGER_FILE for archive in archive_folders(folder))
+        for path in (*list_quarantined(folder / LEDGER_FILE), *archived):
+            if path.exists() and not _is_of_another_school(path.parent, host.ledger.cluster_id):
+                with connect_read_only(path) as db:
+                    yield db
+                return
+    yield host.ledger.db
+
+
+def _is_of_another_school(folder: Path, cluster_id: bytes | None) -> bool:
+    with suppress(NodeError):
+        former = load_cluster_info(folder)
+        return former is not None and former.cluster_id != cluster_id
+    return False
 
 
 def authorise_reader(db: sqlite3.Connection, me: LocalMachine, request: repair.SourceRequest[Any]) -> None:
@@ -86,25 +113,25 @@ class DataFolderSource:
         return alarms.allows(Capability.REPLICATE) and not is_log_damaged
 
     async def _answer_peer(self, _: Sender, request: repair.SourceRequest[Any]) -> Any:
-        if self._host.applied:
-            authorise_reader(self._host.ledger.db, self._me, request)
-        else:
-            await asyncio.to_thread(self._authorise_from_previous_ledger, request)
-        return await self.answer(request)
-
-    def _authorise_from_previous_ledger(self, request: repair.SourceRequest[Any]) -> None:
-        """A machine that has set its ledger aside may still have the only copies of entries and files."""
-        live = self._folder / LEDGER_FILE
-        previous = next((path for path in self._list_copies() if path.is_file() and path != live), live)
         try:
-            with closing(connect_reader(previous)) as db:
-                if db.execute("SELECT cluster_id FROM school_settings").fetchone() == (
-                    self._me.cluster.cluster_id,
-                ):
-                    return authorise_reader(db, self._me, request)
-        except sqlite3.Error as error:
-            raise PeerError("not_allowed", "This computer's list of members is damaged") from error
-        raise PeerError("not_allowed", "This computer does not know the school's members yet")
+            with last_known_tables(self._folder, self._host) as db:
+                authorise_reader(db, self._me, request)
+        except sqlite3.DatabaseError as error:
+            raise PeerError("not_allowed", "This machine cannot read its list of members") from error
+        response = await self.answer(request)
+        if isinstance(request, repair.ReadLogCopy):
+            return tuple(map(self._apply_erasure, response))
+        return response
+
+    def _apply_erasure(self, entry: Entry) -> Entry:
+        """Return the erased form, if there is one. Archived and damaged copies still have the content."""
+        sql = "SELECT 1 FROM school_erased WHERE position = ?"
+        with suppress(sqlite3.DatabaseError, SegmentCorruptError):
+            if self._host.ledger.db.execute(sql, (entry.index,)).fetchone():
+                current = self._host.entry(entry.index)
+                if current is not None and current.head == entry.head:
+                    return current
+        return entry
 
     async def answer(self, request: repair.SourceRequest[Any]) -> Any:
         """Return the response to an authorised request."""
@@ -132,6 +159,7 @@ class DataFolderSource:
         return [
             path
             for folder in (self._folder, *archive_folders(self._folder))
+            if not _is_of_another_school(folder, self._me.cluster.cluster_id)
             for pattern in (SEGMENTS_DIR, LEDGER_FILE, f"{LEDGER_FILE}.damaged-*[0-9]")
             for path in sorted(folder.glob(pattern), reverse=True)
         ][: repair.MAX_LOG_COPIES]

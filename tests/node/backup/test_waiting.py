@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.node.backup.waiting import ARCHIVE_FOLDER, WaitingSnapshot, offer_waiting_changes
+from lms_desktop.node.backup.waiting import WaitingSnapshot, offer_waiting_changes
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.people.people import PersonAdd, Role
@@ -66,7 +66,7 @@ def test_later_events_decide_what_is_offered(
 
     result = offer_waiting_changes(tmp_path, replica.ledger, content)
     assert offer_waiting_changes(tmp_path, replica.ledger, content) == result
-    with closing(outbox_db.connect(tmp_path / ARCHIVE_FOLDER / outbox_db.FILE_NAME)) as db:
+    with closing(outbox_db.connect(tmp_path / outbox_db.FROM_BACKUPS_FOLDER / outbox_db.FILE_NAME)) as db:
         stored = [raw for (raw,) in db.execute("SELECT envelope FROM outbox_items")]
     assert sorted(stored) == sorted(changes[name].raw for name in expected)
     assert bool(result.blobs) == ("submission" in expected)
