@@ -213,6 +213,21 @@ def test_a_resit_allows_new_cards_only_for_the_later_terms_of_its_year(form: For
         assert form.reject(form.card(slot=term_id)) is Outcome.CARD_FINAL
 
 
+def test_withdrawing_a_resit_allows_one_new_card_in_place_of_each_that_printed_it(form: Form) -> None:
+    original = form.accept(form.report())
+    for term_id in (AUTUMN, SPRING, SUMMER):
+        form.close(term_id)
+    resit = form.accept(form.report(TermCorrection))
+    for other in (original, form.accept(form.report(TermCorrection, slot=SUMMER))):
+        assert form.reject(form.card(other, slot=SPRING)) is Outcome.CARD_REPORTS_CHANGED
+    form.accept(form.card(resit, slot=SPRING))
+    assert form.reject(form.card(slot=SPRING)) is Outcome.CARD_FINAL
+    form.accept(RecordDelete(form.room.course, (resit,)))
+    assert form.reject(form.card(resit, slot=SPRING)) is Outcome.CARD_REPORTS_CHANGED
+    form.accept(form.card(slot=SPRING))
+    assert form.reject(form.card(slot=SPRING)) is Outcome.CARD_FINAL
+
+
 def test_a_late_card_omits_erased_reports_and_those_sent_to_another_class(form: Form) -> None:
     form.accept(form.report())
     form.move_ann()

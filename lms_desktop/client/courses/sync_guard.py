@@ -12,12 +12,13 @@ from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import GetEnvelope, ListOutbox, OutboxItem
 from lms_desktop.school.audit.decisions import DecisionUndo
 from lms_desktop.school.audit.held_changes import HeldChangesDecide
-from lms_desktop.school.cohorts.cohorts import CohortLink, CohortSave
+from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.cohorts.membership_dates import MembershipCorrect
 from lms_desktop.school.courses.assignments import (
     AssignmentArchive,
@@ -27,18 +28,22 @@ from lms_desktop.school.courses.assignments import (
     get_assignment,
 )
 from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol
+from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.school.gradebook.calendar import CalendarSave, CourseSetYears
 from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeRelease
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.paper.placements import PileDelete, PileEdit
+from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.quizzes.quizzes import QuizItemWithdraw
 from lms_desktop.school.records import RECORD_TYPES, OwnRecordSave, RecordDelete, RecordSave, RecordShare
 from lms_desktop.school.report_cards.card_style import CardStyleSet
 from lms_desktop.school.report_cards.term_reports import IssuedGrade, TermDraft, TermReport
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.partners import PartnerDecide
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode
@@ -52,12 +57,14 @@ _COMMANDS: Final[tuple[type[Command], ...]] = (
     AssignmentPublish,
     CalendarSave,
     CardStyleSet,
+    CohortDelete,
     CohortLink,
     CohortSave,
     CourseEnrol,
     CourseSetYears,
     CourseUnenrol,
     DecisionUndo,
+    DraftSave,
     GradeCorrect,
     GradeDraft,
     GradeRelease,
@@ -66,9 +73,11 @@ _COMMANDS: Final[tuple[type[Command], ...]] = (
     Override,
     OwnRecordSave,
     PartnerDecide,
+    PersonRename,
     PileDelete,
     PileEdit,
     QuizItemWithdraw,
+    ReceiptClaim,
     RecordDelete,
     RecordSave,
     RecordShare,
@@ -76,10 +85,12 @@ _COMMANDS: Final[tuple[type[Command], ...]] = (
     SubmissionAccept,
     SubmissionWithdraw,
     TermsSave,
+    TopicPost,
 )
-"""The commands that can change a figure on a card, or the list of unresolved work."""
+"""The commands that can change a figure or a person's name on a card, or the list of unresolved work."""
 
 
+@reads_committed
 async def require_synced(
     session: Session, course_ids: Collection[int] | None = None, *, issued_term_id: int | None = None
 ) -> None:
@@ -89,7 +100,8 @@ async def require_synced(
 
     Args:
         course_ids: None stands for the whole school.
-        issued_term_id: The term whose grades are being issued. Its own waiting reports do not count.
+        issued_term_id: The term whose grades are being issued. The user's own waiting reports for it do
+            not count, because her sheet shows them.
 
     Raises:
         InvalidInputError: Some still wait.
@@ -122,8 +134,11 @@ async def _is_relevant(
     if envelope is None:
         return False  # It has just synced.
     command = decode(command_type, Envelope.parse(envelope).body)
-    if isinstance(command, RecordSave) and not _is_relevant_record(command, issued_term_id):
+    own_term_id = issued_term_id if item.author == session.person.number else None
+    if isinstance(command, RecordSave) and not _is_relevant_record(command, own_term_id):
         return False
+    if isinstance(command, DraftSave) and not await session.query(get_assignment, command.replaces or 0):
+        return False  # Only unpublishing an assignment changes totals.
     return course_ids is None or await _find_course(session, command) in (None, *course_ids)
 
 

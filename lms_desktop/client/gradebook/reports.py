@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from lms_desktop.client.courses.sync_guard import require_synced
-from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.printouts import render_grade_report, write_file
@@ -19,7 +19,9 @@ from lms_desktop.client.gradebook.explanation import (
     format_result,
 )
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros, require_no_false_zeros
-from lms_desktop.client.gradebook.terms import describe_period
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.terms import describe_period, narrow_to_term
+from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language
@@ -34,13 +36,37 @@ def report_name(line: GradebookLine, period: SchoolTerm | None = None) -> str:
     return portable_name(f"{name} - {period.full_name}" if period else name, suffix=".pdf")
 
 
+@reads_committed
+async def load_book_to_sign(
+    session: Session, course_id: int, term_id: int | None, student_id: int = 0
+) -> Gradebook:
+    """Load the committed grades of a course's students, or of one current or former student.
+
+    Raises:
+        InvalidInputError: Changes to the grades are waiting to sync.
+    """
+    await require_synced(session, [course_id])
+    book = await load_gradebook(session, course=course_id, student=student_id, former=bool(student_id))
+    return narrow_to_term(book, term_id)
+
+
 async def create_report(session: Session, book: Gradebook, line: GradebookLine) -> bytes:
-    """Return a signed PDF of a student's released grades.
+    """Return a signed PDF of a student's released grades in the period of `book`.
+
+    The grades are loaded again, because `book` may show changes that were since rejected or replaced.
 
     Raises:
         CannotDecryptError: One of the grades is unreadable, so the total would be wrong.
         InvalidInputError: The total has a false zero, or changes to the grades are waiting to sync.
     """
+    term_id = book.period.id if book.period else None
+    current = await load_book_to_sign(session, book.course.course, term_id, line.student)
+    if not current.lines:
+        raise InvalidInputError(_("This student is no longer in the course."))
+    return await _sign_line(session, current, current.lines[0])
+
+
+async def _sign_line(session: Session, book: Gradebook, line: GradebookLine) -> bytes:
     assert not book.include_drafts
     if line.unreadable:
         raise CannotDecryptError(
@@ -49,7 +75,6 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
             hint=_("Enter and release them again."),
         )
     require_no_false_zeros(book, [line])
-    await require_synced(session, [book.course.course])
     now = await session.now_ms()
     with printout_language(book.course.locale, session.school_locale):
         return await _render_and_sign(session, book, line, now)
@@ -78,7 +103,7 @@ async def _render_and_sign(session: Session, book: Gradebook, line: GradebookLin
 async def save_reports(
     session: Session, book: Gradebook, folder: Path, on_progress: Callable[[int], None] = lambda done: None
 ) -> list[Path]:
-    """Write each student's report into `folder`, and return the paths.
+    """Write each student's report into `folder`, and return the paths. `book` is from `load_book_to_sign`.
 
     Students with an unreadable grade or a false zero are skipped, which the caller must report.
 
@@ -88,7 +113,7 @@ async def save_reports(
     paths = []
     for done, line in enumerate(book.lines, 1):
         if not (line.unreadable or list_false_zeros(book, line)):
-            pdf = await create_report(session, book, line)
+            pdf = await _sign_line(session, book, line)
             paths.append(await asyncio.to_thread(write_file, folder / report_name(line, book.period), pdf))
             await remember_export(session, paths[-1], folder=folder)
         on_progress(done)

@@ -151,13 +151,13 @@ def has_same_grades(signed: CardText, current: Iterable[CardSubject | TermReport
     return grades(signed.subjects) == grades(current)
 
 
-def lacks_correction(signed: CardText, term_id: int, course_id: int, correction: TermReport) -> bool:
-    """Return whether a card shows a term with another mark than a correction gave it."""
+def prints_other_mark(signed: CardText, term_id: int, course_id: int, report: TermReport | None) -> bool:
+    """Return whether a card shows a term with another mark than its current report, which may be none."""
     column = card_results(signed).terms.get(term_id)
     if column is None:
         return False
     printed = column.marks.get(course_id, CardMark())
-    return replace(printed, voids_mean=False) != report_mark(signed.table.style, correction)
+    return replace(printed, voids_mean=False) != report_mark(signed.table.style, report)
 
 
 def has_same_table(signed: CardText, current: CardText, other_class_terms: Collection[int] = ()) -> bool:

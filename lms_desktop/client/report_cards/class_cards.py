@@ -42,6 +42,8 @@ from lms_desktop.school.report_cards.cards import (
     ClassDays,
     ReportCard,
     SubjectWithoutReports,
+    WithdrawnCorrectionRow,
+    list_withdrawn_corrections,
 )
 from lms_desktop.school.report_cards.closed_terms import list_closed_terms
 from lms_desktop.school.report_cards.seals import SealRow
@@ -106,6 +108,7 @@ class CardLine:
         can_sign: False if the student had another class in this term, or none.
         report_ids: The reports that the tutor group has received about the student for this term.
         days_in_class: See `CardText`.
+        withdrawn: The corrections that `card` prints, and that have been withdrawn since.
     """
 
     tutee: TuteeRow
@@ -117,6 +120,7 @@ class CardLine:
     can_sign: bool
     days_in_class: tuple[ClassDays, ...] = ()
     report_ids: tuple[int, ...] = ()
+    withdrawn: tuple[WithdrawnCorrectionRow, ...] = ()
 
     @property
     def student(self) -> int:
@@ -209,15 +213,39 @@ class CardSheet:
         if not (self.is_closed and line.card and line.is_sealed):
             return False
         signed = line.card.content.text
-        has_earlier_resit = any(
-            card_table.lacks_correction(signed, term.term_id, course_id, cell.report)
-            for term in self.layout.earlier
-            for course_id, cell in term.cells.get(line.student, {}).items()
-            if isinstance(cell.report, TermCorrection) and cell.issued_at >= line.card.row.timestamp
-        )
-        return not has_earlier_resit and card_table.has_same_grades(
-            signed, self._texts[line.student].subjects
-        )
+        for term in self.layout.earlier:
+            changed = [
+                course_id
+                for course_id, cell in term.cells.get(line.student, {}).items()
+                if isinstance(cell.report, TermCorrection) and cell.issued_at >= line.card.row.timestamp
+            ]
+            changed += [each.course for each in line.withdrawn if each.term == term.term_id]
+            for course_id in changed:
+                report = term.report(line.student, course_id)
+                if card_table.prints_other_mark(signed, term.term_id, course_id, report):
+                    return False
+        return card_table.has_same_grades(signed, self._texts[line.student].subjects)
+
+    def earlier_corrections(self, line: CardLine) -> list[int]:
+        """Return the IDs of the corrections that a new card would print for the year's earlier terms."""
+        cells = (cell for term in self.layout.earlier for cell in term.cells.get(line.student, {}).values())
+        return [cell.report_id for cell in cells if isinstance(cell.report, TermCorrection)]
+
+    def _is_place_taken(self, line: CardLine) -> bool:
+        """Return whether a classmate's card of a closed term holds the place that a student has now.
+
+        That card keeps its position after a resit, although the order of the class has changed.
+        """
+        own = self._texts[line.student].table.position
+        if own is None or not self.is_closed:
+            return False
+        for other in self.lines:
+            signed = other.card.content.text.table.position if other.card and other.is_sealed else None
+            if signed and signed.place == own.place and other.student != line.student:
+                is_shared = signed.is_tied and self._texts[other.student].table.position == own
+                if not is_shared:
+                    return True
+        return False
 
     def comment(self, line: CardLine) -> ReportText:
         """Return the tutor's comment as it is typed."""
@@ -230,6 +258,8 @@ class CardSheet:
         if line.card and self.is_final(line):
             return line.card.content.text
         text = replace(self._texts[line.student], comment=self.comment(line).cleaned().comment)
+        if self._is_place_taken(line):
+            text = replace(text, table=replace(text.table, position=None))
         if self.is_closed and line.card:
             return card_table.apply_corrections(line.card.content.text, text)
         if line.card and self.layout.style.shows_class_means:  # even if unreleased: it may be on paper
@@ -350,11 +380,16 @@ class CardSheet:
         return text.format(names=summarize_names(names)) if names else ""
 
     def describe_incomplete_means(self, lines: Sequence[CardLine]) -> list[str]:
-        """Return a sentence for each of these students whose mean lacks a mark that classmates have."""
+        """Return a sentence for each of these students whose mean is incomplete or cannot be ranked."""
         members = {line.student: self._texts[line.student] for line in self.lines if line.can_sign}
         gaps = card_table.find_gaps(members)
         students = [line.student for line in lines if line.student in gaps]
-        return [describe_gaps(members[student], gaps[student]) for student in students]
+        sentences = [describe_gaps(members[student], gaps[student]) for student in students]
+        for line in lines:
+            if self._is_place_taken(line) and self.card_text(line).table.position is None:
+                text = _("{name} gets no position, because a card that was signed earlier has that place.")
+                sentences.append(text.format(name=line.tutee.name))
+        return sentences
 
     def count_missing(self, course: int) -> int:
         """Return for how many current students a course's grade is missing."""
@@ -493,6 +528,9 @@ async def load_card_sheet(
     visible = {version.student for version in versions if version.is_released}
     attendance, disputes = await _load_class_attendance(session, course, term)
     days_in_class = await load_days_in_class(session, course, term)
+    withdrawn = await session.query(
+        list_withdrawn_corrections, tuple(card.row.item for card in cards.values())
+    )
     lines = []
     for tutee in await load_tutees(session, course, term):
         card = cards.get(tutee.student)
@@ -510,6 +548,7 @@ async def load_card_sheet(
                 can_sign=tutee.tutor_group == course,
                 report_ids=tuple(cell.report_id for cell in cells[tutee.student].values() if cell.report_id),
                 days_in_class=days_in_class.get(tutee.student, ()),
+                withdrawn=tuple(each for each in withdrawn if card and each.card == card.row.item),
             )
             lines.append(line)
     taken = {key for line in lines for key in cells[line.student]}

@@ -9,16 +9,18 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.report_cards.figures import load_figures, term_end
-from lms_desktop.client.report_cards.unresolved import UnresolvedWork
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.report_cards.figures import load_figures, load_report_terms, term_end
+from lms_desktop.client.report_cards.unresolved import MAX_WARNED, UnresolvedWork, describe_unresolved
 from lms_desktop.client.session import Session
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import get_records, list_records
 from lms_desktop.school.report_cards.cards import SubjectWithoutReports
 from lms_desktop.school.report_cards.closed_terms import TermClose, TermReopen
 from lms_desktop.school.report_cards.term_reports import list_expected_reports, list_received_reports
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
+from lms_desktop.school.rollover.promotions import list_unreleased_counts
 
 
 async def close_terms(session: Session, terms: Sequence[SchoolTerm]) -> None:
@@ -84,3 +86,23 @@ async def load_unresolved(
             with suppress(CannotDecryptError):
                 unresolved += (await load_figures(session, course=row.course, term=term)).unresolved
     return [work for work in unresolved if students is None or work.student in students]
+
+
+async def describe_unfinished(session: Session, terms: Sequence[SchoolTerm]) -> str:
+    """Return the warning about drafts and other unresolved work before these terms are closed, or "".
+
+    In a course that the user cannot read, it only counts the assignments' unreleased grades, of any term.
+    """
+    unresolved: dict[tuple[int, int], UnresolvedWork] = {}
+    for term in terms:
+        for work in await load_unresolved(session, term):  # Later terms repeat the earlier terms' work.
+            unresolved.setdefault((work.student, work.item.id), work)
+    counts = {row.course: row.drafts for row in await session.query(list_unreleased_counts)}
+    others = []
+    for row in await list_courses(session):
+        count = counts.get(row.course)
+        if count and not row.is_staff and set(terms) & set(await load_report_terms(session, row.course)):
+            text = ngettext("{title}: {n} unreleased grade", "{title}: {n} unreleased grades", count)
+            others.append(text.format(title=row.content.title, n=count))
+    own = describe_unresolved(list(unresolved.values()))
+    return f"{own}\n{summarize_names(others, shown=MAX_WARNED)}".strip()

@@ -3,7 +3,7 @@
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.records import decrypt_records
-from lms_desktop.client.report_cards.card_table import has_same_grades, lacks_correction
+from lms_desktop.client.report_cards.card_table import has_same_grades, prints_other_mark
 from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.session import Session
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -13,6 +13,7 @@ from lms_desktop.school.report_cards.cards import (
     ReportCard,
     list_corrected_cards,
     list_released_cards,
+    list_withdrawn_corrections,
 )
 from lms_desktop.school.report_cards.seals import SealRow
 from lms_desktop.school.report_cards.term_reports import (
@@ -32,11 +33,12 @@ async def list_cards_to_sign_again(session: Session) -> list[CorrectedCardRow]:
     return [
         row
         for row in rows
-        if await has_other_grades(session, row) or await _lacks_earlier_resit(session, row)
+        if await has_other_grades(session, row) or await _has_other_earlier_marks(session, row)
     ]
 
 
-async def _lacks_earlier_resit(session: Session, row: CorrectedCardRow) -> bool:
+async def _has_other_earlier_marks(session: Session, row: CorrectedCardRow) -> bool:
+    withdrawn = await session.query(list_withdrawn_corrections, (row.item,))
     for card in await decrypt_records(session, await session.query(get_records, (row.item,)), ReportCard):
         if not isinstance(card, ReportCard):
             continue
@@ -44,11 +46,16 @@ async def _lacks_earlier_resit(session: Session, row: CorrectedCardRow) -> bool:
             received = await session.query(list_received_reports, row.course, term_id)
             records = await session.query(get_records, tuple(each.item for each in received), row.course)
             own = [record for record in records if record.student == row.student]
-            for record, report in zip(own, await decrypt_reports(session, own), strict=True):
-                if isinstance(report, TermCorrection) and lacks_correction(
-                    card.text, term_id, record.course, report
-                ):
-                    return True
+            reports = await decrypt_reports(session, own)
+            current = {
+                record.course: report
+                for record, report in zip(own, reports, strict=True)
+                if isinstance(report, TermReport)
+            }
+            changed = [course_id for course_id in current if isinstance(current[course_id], TermCorrection)]
+            changed += [each.course for each in withdrawn if each.term == term_id]
+            if any(prints_other_mark(card.text, term_id, each, current.get(each)) for each in changed):
+                return True
     return False
 
 

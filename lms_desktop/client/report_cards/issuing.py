@@ -366,7 +366,6 @@ async def load_term_sheet(
     groups = {line.tutee.tutor_group for line in lines} - {0}
     recipients = {group: await describe_tutor_group(session, group) for group in sorted(groups)}
     (style_row,) = await session.query(get_card_style, term.id)
-    saved = await load_record(session, SubjectCoefficient, course=course)
     return TermSheet(
         course=figures.course,
         term=term,
@@ -378,8 +377,13 @@ async def load_term_sheet(
         figures=figures,
         style=style_row.style,
         is_closed=term.id in await load_closed_terms(session),
-        coefficient=saved.content.coefficient if saved else DEFAULT_COEFFICIENT,
+        coefficient=await _load_coefficient(session, course),
     )
+
+
+async def _load_coefficient(session: Session, course_id: int) -> int:
+    saved = await load_record(session, SubjectCoefficient, course=course_id)
+    return saved.content.coefficient if saved else DEFAULT_COEFFICIENT
 
 
 async def set_coefficient(session: Session, *, course: int, coefficient: int) -> WriteResult:
@@ -469,6 +473,12 @@ async def _require_current(session: Session, sheet: TermSheet, lines: Sequence[T
     if not sheet.is_closed and sheet.term.id in await load_closed_terms(session):
         return  # The ledger will reject the reports, and say that the term is closed.
     current = await load_figures(session, course=sheet.course.course, term=sheet.term)
+    coefficient = await _load_coefficient(session, sheet.course.course)
+    if (coefficient, current.year_book.scheme) != (sheet.coefficient, sheet.figures.year_book.scheme):
+        raise InvalidInputError(
+            _("The course's grading settings have just changed."),
+            hint=_("Go back to Term grades, check them and try again."),
+        )
     for line in lines:
         unresolved = {work.item.id for work in current.unresolved if work.student == line.student}
         unseen = unresolved - {work.item.id for work in line.unresolved}

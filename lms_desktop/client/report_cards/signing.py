@@ -148,7 +148,7 @@ async def _store_card(
         slot=sheet.term.id,
         replaces=line.seal.item if line.seal else None,
         replaces_damaged=True,
-        parts=line.report_ids,
+        parts=(*line.report_ids, *sheet.earlier_corrections(line)),
         seal=Seal(card.code, hashlib.sha256(file).digest(), card.signed),
     )
     rows = await session.query(get_records, (await commit(session, sent),))

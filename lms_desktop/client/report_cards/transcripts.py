@@ -37,7 +37,7 @@ from lms_desktop.i18n import _, format_formal_date, pgettext
 from lms_desktop.locales import printout_language
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import get_person_keys
-from lms_desktop.school.report_cards.cards import CardMark, ReportCard
+from lms_desktop.school.report_cards.cards import CardMark, ReportCard, list_withdrawn_corrections
 from lms_desktop.school.report_cards.seals import list_current_seals
 from lms_desktop.school.report_cards.term_reports import list_reported_terms
 
@@ -90,7 +90,12 @@ async def list_sheets_to_sign(session: Session, student: int) -> list[CardSheet]
             continue
         newest_in_year[term.year] = max(newest.position, newest_in_year.get(term.year, 0))
         seal = await find_current_seal(session.query, student, term.id)
-        if seal and seal.position > newest_in_year[term.year] and not await has_other_grades(session, seal):
+        if (
+            seal
+            and seal.position > newest_in_year[term.year]
+            and not await has_other_grades(session, seal)
+            and not await session.query(list_withdrawn_corrections, (seal.item,))
+        ):
             continue  # This is the usual case, and saves decrypting a whole class.
         try:
             sheet = await load_card_sheet(session, course=newest.tutor_group, term=term)

@@ -7,7 +7,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.cohorts.membership_dates import MAX_PERIODS
 from lms_desktop.school.encrypted_items import is_live_sql
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import (
     RECORDS_SQL,
     Readers,
@@ -31,7 +31,7 @@ from lms_desktop.school.report_cards.term_reports import (
 )
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.school.rules import CommandContext, select_int
-from lms_desktop.school.schema import Database, Number, Timestamp, length_range
+from lms_desktop.school.schema import Database, Number, Numbers, Timestamp, length_range
 from lms_desktop.wire import Count, Record, encode
 
 MAX_SUBJECTS: Final = 100
@@ -257,8 +257,12 @@ class CorrectedCardRow(Row):
 def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
     """Return the current cards of an instructor's classes that are older than a correction of a grade.
 
-    A card also shows its year's earlier terms, so their corrections count too.
+    A card also shows its year's earlier terms, so their corrections count too. So does the withdrawal of
+    a correction that the card prints.
     """
+    is_current = f"""{_LIVE} AND NOT EXISTS (
+        SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = d.type AND n.assignment = 0
+            AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)"""
     sql = f"""
         SELECT d.item, d.course, r.title, d.slot AS term, d.student, p.name, max(xi.timestamp) AS timestamp
         FROM school_courses subject
@@ -274,12 +278,41 @@ def list_corrected_cards(db: Database, person: int) -> list[CorrectedCardRow]:
         CROSS JOIN school_courses c ON c.course = d.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
         CROSS JOIN school_people p ON p.person = d.student
-        WHERE {_LIVE} AND NOT EXISTS (
-            SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = d.type AND n.assignment = 0
-                AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)
-        GROUP BY d.item ORDER BY d.position"""
+        WHERE {is_current} GROUP BY d.item ORDER BY d.position"""
+    withdrawn_sql = f"""
+        SELECT d.item, d.course, r.title, d.slot AS term, d.student, p.name, ei.timestamp
+        FROM school_courses subject
+        CROSS JOIN school_removed_records x ON x.course = subject.course AND x.type = :correction
+        CROSS JOIN school_enrolments e ON e.student = x.student
+        CROSS JOIN school_staff s ON s.course = e.course AND s.person = :person AND s."group" = 0
+        CROSS JOIN school_records d ON d.course = s.course AND d.assignment = 0 AND d.student = x.student
+        CROSS JOIN school_record_parts k ON k.item = d.item AND k.part = x.item
+        CROSS JOIN school_items ei ON ei.item = d.item
+        CROSS JOIN school_courses c ON c.course = d.course
+        CROSS JOIN school_revisions r ON r.revision = c.revision
+        CROSS JOIN school_people p ON p.person = d.student
+        WHERE {is_current} ORDER BY d.position"""
     arguments = {"type": ReportCard.TYPE, "correction": TermCorrection.TYPE, "person": person}
-    return fetch_rows(CorrectedCardRow, db.execute(sql, arguments))
+    rows = fetch_rows(CorrectedCardRow, db.execute(withdrawn_sql, arguments))
+    rows += fetch_rows(CorrectedCardRow, db.execute(sql, arguments))
+    return list({row.item: row for row in rows}.values())
+
+
+class WithdrawnCorrectionRow(Row):
+    """The course and term of a correction that was withdrawn after ``card`` had printed it."""
+
+    card: int
+    course: int
+    term: int
+
+
+@query
+def list_withdrawn_corrections(db: Database, cards: Numbers) -> list[WithdrawnCorrectionRow]:
+    """Return the withdrawn corrections on the report cards with these record IDs."""
+    sql = f"""SELECT k.item AS card, x.course, x.slot AS term FROM school_record_parts k
+        CROSS JOIN school_removed_records x ON x.item = k.part
+        WHERE k.item IN {id_list_sql(cards)} AND x.type = ? ORDER BY k.item, k.part"""
+    return fetch_rows(WithdrawnCorrectionRow, db.execute(sql, (TermCorrection.TYPE,)))
 
 
 class CardCourseRow(Row):

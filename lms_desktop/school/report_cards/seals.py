@@ -27,7 +27,11 @@ from lms_desktop.school.records import (
     remove_version,
     with_removed_sql,
 )
-from lms_desktop.school.report_cards.term_reports import REPORT_TYPES_SQL, is_current_report_sql
+from lms_desktop.school.report_cards.term_reports import (
+    REPORT_TYPES_SQL,
+    TermCorrection,
+    is_current_report_sql,
+)
 from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
 from lms_desktop.school.rules import (
     CommandContext,
@@ -65,8 +69,8 @@ class Seal(Record):
 class CardIssue(RecordSave):
     """Store a report card with its seal (the instructors of the student's tutor group).
 
-    The slot is the term's ID, and the parts are the reports of that term which the card prints. The seal is
-    required.
+    The slot is the term's ID, and the parts are the reports of that term which the card prints, and the
+    corrections that it prints for earlier terms. The seal is required.
     """
 
     seal: Seal | None = None
@@ -171,6 +175,10 @@ _REPORTS: Final = f"""
     SELECT d.item FROM school_enrolments e CROSS JOIN school_records d
         ON d.course = e.course AND d.type IN {REPORT_TYPES_SQL} AND d.assignment = 0 AND d.student = e.student
     WHERE e.student = :student"""
+_EARLIER_REPORTS: Final = f"""{_REPORTS} AND d.slot IN (
+    SELECT earlier.id FROM school_terms own CROSS JOIN school_terms earlier
+    WHERE own.id = :slot AND earlier.year = own.year AND earlier.last < own.first)"""
+_EARLIER_CORRECTIONS: Final = f"{_EARLIER_REPORTS} AND d.type = '{TermCorrection.TYPE}'"
 
 
 def _select_ids(db: Database, sql: str, command: RecordSave, **values: int) -> set[int]:
@@ -191,6 +199,7 @@ def validate_card(db: Database, command: RecordSave) -> None:
         command.course == tutor_group_of(db, command.address.student, command.slot), Outcome.NO_TUTOR_GROUP
     )
     reports = _select_ids(db, with_removed_sql(f"{_REPORTS} AND d.slot = :slot"), command)
+    reports |= _select_ids(db, with_removed_sql(_EARLIER_CORRECTIONS), command)
     require(reports.issuperset(command.parts), Outcome.CARD_REPORTS_CHANGED)
 
 
@@ -199,7 +208,8 @@ def validate_late_card(db: Database, command: RecordSave) -> None:
     sql = f"""{_REPORTS} AND d.slot = :slot AND {is_current_report_sql("d")}
         AND d.position NOT IN (SELECT position FROM school_erased)
         AND EXISTS (SELECT 1 FROM school_item_recipients k WHERE k.item = d.item AND k.recipient = :course)"""
-    require(set(command.parts) == _select_ids(db, sql, command), Outcome.CARD_REPORTS_CHANGED)
+    own_parts = set(command.parts) - _select_ids(db, _EARLIER_CORRECTIONS, command)
+    require(own_parts == _select_ids(db, sql, command), Outcome.CARD_REPORTS_CHANGED)
     current = _find_current(db, command)
     require(current is None or _is_outdated(db, current, command), Outcome.CARD_FINAL)
 
@@ -207,11 +217,11 @@ def validate_late_card(db: Database, command: RecordSave) -> None:
 def _is_outdated(db: Database, card: SealRow, replacement: RecordSave) -> bool:
     """Return whether a card's reports have changed, or those of the earlier terms that it also prints."""
     sql = "SELECT part FROM school_record_parts WHERE item = :card"
-    if _select_ids(db, sql, replacement, card=card.item) != set(replacement.parts):
+    changed = _select_ids(db, sql, replacement, card=card.item) ^ set(replacement.parts)
+    # Naming or omitting an earlier correction that still stands is no reason for a new card.
+    if changed - _select_ids(db, _EARLIER_CORRECTIONS, replacement):
         return True
-    sql = f"""{_REPORTS} AND d.position > :position AND d.slot IN (
-        SELECT earlier.id FROM school_terms own CROSS JOIN school_terms earlier
-        WHERE own.id = :slot AND earlier.year = own.year AND earlier.last < own.first)"""
+    sql = f"{_EARLIER_REPORTS} AND d.position > :position"
     return bool(_select_ids(db, sql, replacement, position=card.position))
 
 

@@ -194,7 +194,7 @@ class CourseGradesPage(Page):
         )
 
     async def save_report(self, path: Path, *, then_print: bool = False) -> None:
-        """Sign what the page shows and write it as a PDF."""
+        """Sign the student's grades for the selected period, and write them as a PDF."""
         await asyncio.to_thread(
             write_file, path, await create_report(self.session, self._book, self._book.lines[0])
         )

@@ -15,7 +15,6 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
-from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.exports import remember_export, remember_printout
 from lms_desktop.client.files.file_names import summarize_names
@@ -32,11 +31,9 @@ from lms_desktop.client.gradebook.editing import (
 from lms_desktop.client.gradebook.explanation import format_percent, total_title
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.reports import merge_reports, save_reports
+from lms_desktop.client.gradebook.reports import load_book_to_sign, merge_reports, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
-from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.link import committed_only
 from lms_desktop.client.records import load_record
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
@@ -420,9 +417,7 @@ class GradeReportsDialog(Dialog):
 
     async def _save(self) -> None:
         self._bar.show()
-        await require_synced(self._session, [self._course])
-        with committed_only():
-            book = narrow_to_term(await load_gradebook(self._session, course=self._course), self._term)
+        book = await load_book_to_sign(self._session, self._course, self._term)
         self._bar.setMaximum(len(book.lines))
         self._saved = await save_reports(self._session, book, self._folder, self._bar.setValue)
         count = len(self._saved)

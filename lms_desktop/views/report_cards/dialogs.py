@@ -76,7 +76,7 @@ class SignCardsDialog(Dialog):
             self.add(Banner(describe_unresolved(unresolved), "warning"))
 
     async def _sign(self) -> None:
-        if {CardState.UNSIGNED, CardState.OUT_OF_DATE}.intersection(map(self._sheet.state, self._lines)):
+        if any(self._sheet.state(line) is not CardState.RELEASED for line in self._lines):
             await require_synced(self._session, self._sheet.course_ids)  # The reload must include them.
         self._bar.setMaximum(len(self._lines) + 1)
         self._bar.setValue(0)

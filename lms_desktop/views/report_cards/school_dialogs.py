@@ -15,7 +15,6 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.settings import format_scale, parse_scale
 from lms_desktop.client.report_cards import card_settings, closing
-from lms_desktop.client.report_cards.unresolved import describe_unresolved
 from lms_desktop.i18n import N_, _, format_formal_date
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.card_style import (
@@ -223,7 +222,7 @@ class CloseTermDialog(Dialog):
                 )
             )
             warnings.append(_("Until they are issued, later grades and settings still change those totals."))
-        unresolved = describe_unresolved(await closing.load_unresolved(self._session, term))
+        unresolved = await closing.describe_unfinished(self._session, [term])
         self._warning.set_message(f"{' '.join(warnings)}\n{unresolved}".strip(), "warning")
 
     async def _close_term(self) -> None:

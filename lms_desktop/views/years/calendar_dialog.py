@@ -26,6 +26,7 @@ from lms_desktop.client.courses.years import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.settings import format_holidays, parse_holidays
+from lms_desktop.client.report_cards.closing import describe_unfinished
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.terms import MAX_TERM_NAME_LENGTH, SchoolTerm
@@ -33,6 +34,7 @@ from lms_desktop.school.years import MAX_YEAR_NAME_LENGTH, SchoolYear, current_y
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
+    Banner,
     ScrollPage,
     attach_menu,
     button,
@@ -349,7 +351,7 @@ class CalendarDialog(Dialog):
                 "Start with the year that is being taught. Your present classes and courses will join it."
             )
         self.add(self._editor, label(note, "small", wrap=True))
-        self._finish = button(_("&Finish year ..."), "terms.finish", on_click=self._confirm_finish)
+        self._finish = button(_("&Finish year ..."), "terms.finish", on_click=self._start_finish)
         self.footer.insertWidget(0, self._finish)
         self._editor.input_changed.connect(self._update_finish_button)
         self._update_finish_button()
@@ -379,8 +381,12 @@ class CalendarDialog(Dialog):
         self._finish.setEnabled(not self._editor.changes())
         relabel(self._finish, _("Re&open year ...") if year and year.finished else _("&Finish year ..."))
 
-    def _confirm_finish(self) -> None:
+    def _start_finish(self) -> None:
+        self.tasks.start(self._confirm_finish(), busy=self._finish, on_error=self.show_error)
+
+    async def _confirm_finish(self) -> None:
         year = self._years[self._editor.chooser.year_id()]
+        warning = ""
         if year.finished:
             prompt = ConfirmPrompt(
                 _("Reopen {year}?").format(year=year.name),
@@ -391,6 +397,8 @@ class CalendarDialog(Dialog):
                 _("&Reopen"),
             )
         else:
+            terms = terms_of(year, await load_terms(self._session))
+            warning = await describe_unfinished(self._session, terms)
             prompt = ConfirmPrompt(
                 _("Finish {year}?").format(year=year.name),
                 _(
@@ -406,7 +414,9 @@ class CalendarDialog(Dialog):
             await finish_year(self._session, year.id, finished=not year.finished)
             QTimer.singleShot(0, self, self.accept)  # after the confirmation has closed
 
-        confirm(self, "terms.finish_ask", prompt, self.messages, save)
+        dialog = confirm(self, "terms.finish_ask", prompt, self.messages, save)
+        if warning:
+            dialog.add(Banner(warning, "warning"))
 
 
 async def open_calendar(parent: QWidget, context: PageContext) -> None:

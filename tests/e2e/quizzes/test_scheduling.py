@@ -397,6 +397,20 @@ def test_schedule_cannot_be_changed_or_cancelled_offline(classroom: Classroom) -
         asyncio.run(scenario(laptop))
 
 
+def test_a_quiz_that_was_scheduled_offline_is_published_after_syncing(classroom: Classroom) -> None:
+    async def scenario(laptop: Laptop) -> None:
+        bank, draft = await write_quiz(classroom)
+        await laptop.catch_up()
+        away = ItemBank(await laptop.restart_offline(), bank.course)
+        number = await publish_quiz_draft(away, SLOT, draft, publish_at=await away.session.now_ms())
+        assert (await plan_item(away.session, bank.course)).is_waiting
+        await laptop.sync()
+        assert await take(bank.session, classroom.students[0], number, "H2O") == (WATER.text, 100)
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario(laptop))
+
+
 def test_unpublished_quiz_can_be_edited_offline(classroom: Classroom) -> None:
     async def scenario(laptop: Laptop) -> None:
         bank, draft = await write_quiz(classroom)

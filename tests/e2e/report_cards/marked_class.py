@@ -53,6 +53,10 @@ class MarkedClass:
         sheet = await self._sheet(term, subject)
         await issuing.correct_grade(self.teacher, sheet, sheet.lines[0], reason="Resit", grade=mark)
 
+    async def withdraw(self, term: int, subject: str) -> None:
+        sheet = await self._sheet(term, subject)
+        await issuing.withdraw_reports(self.teacher, sheet, sheet.lines[:1])
+
     async def cards(self, term: int) -> CardSheet:
         return await load_card_sheet(self.teacher, course=self.group, term=self.terms[term])
 

@@ -62,3 +62,46 @@ async def test_a_resit_reaches_the_year_through_a_new_card(classroom: Classroom,
     assert "Mean 14 10 12 " in await form.printed(1)
     assert "Mean 14/20 10/20 12/20 " in await form.transcript()
     assert await list_cards_to_sign_again(form.teacher) == []
+
+
+@async_test
+async def test_a_withdrawn_resit_leaves_the_cards_that_printed_it(classroom: Classroom) -> None:
+    form = await marked_class(classroom, FRANCE, "Ann", "Maths")
+    await form.issue(0, Maths="6")
+    await close_terms(classroom.admin, form.terms[:1])
+    await form.resit(0, "Maths", "14")
+    await form.issue(1, Maths="10")
+    await form.sign(0)
+    await form.sign(1)
+    await close_terms(classroom.admin, form.terms[:2])
+
+    await form.withdraw(0, "Maths")
+    due = await list_cards_to_sign_again(form.teacher)
+    assert [row.term for row in due] == [term.id for term in form.terms[:2]]
+    await form.sign(0)
+    assert "are not shown: Spring" in await form.transcript()
+    assert "Mean 6 10 8 " in await form.printed(1)
+    assert await list_cards_to_sign_again(form.teacher) == []
+
+
+@pytest.mark.parametrize(
+    ("marks", "resit", "places"),
+    [
+        ("60 80 70 50", "90", [3, 2, None, 4]),
+        ("60 80 70 50", "50", [3, 1, 2, None]),
+        ("70 80 70 50", "70", [2, 1, 2, 4]),
+    ],
+)
+@async_test
+async def test_a_late_card_takes_no_place_that_a_signed_card_holds(
+    classroom: Classroom, marks: str, resit: str, places: list[int | None]
+) -> None:
+    form = await marked_class(classroom, replace(INDIA, shows_position=True), "Ann Bo Cy Di", "Maths")
+    await form.issue(0, Maths=marks)
+    await form.sign(0)
+    await close_terms(classroom.admin, form.terms[:1])
+    await form.resit(0, "Maths", resit)
+    sheet = await form.cards(0)
+    positions = [sheet.card_text(line).table.position for line in sheet.lines]
+    assert [position.place if position else None for position in positions] == places
+    assert len(sheet.describe_incomplete_means(sheet.lines)) == places.count(None)

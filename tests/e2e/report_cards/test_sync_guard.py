@@ -1,20 +1,29 @@
 """Nothing is issued, signed or closed from grades that the app knows to be out of date."""
 
 import asyncio
+from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
+from msgspec import structs
 
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.client.report_cards import issuing, signing
+from lms_desktop.client.records import save_record
+from lms_desktop.client.report_cards import closing, issuing, signing
 from lms_desktop.client.report_cards.closing import close_terms, load_unresolved
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.rollover.course_setup import set_up_courses
+from lms_desktop.school.cohorts.cohorts import CohortDelete
+from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.quizzes.bank import BankBatch
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
+from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.report_cards.year import start_year
@@ -39,6 +48,8 @@ def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom) ->
             await issue_all(omar, classroom.course, year.term, {mia: ReportText("", comment)})
         with pytest.raises(InvalidInputError, match="waiting to sync"):
             await issue_all(omar, classroom.course, year.terms[1])
+        with pytest.raises(InvalidInputError, match="another user's work"):
+            await require_synced(tom, [classroom.course], issued_term_id=year.term.id)
 
         await grade(omar, classroom.assignment, mia.person.number, 2000)
         sheet = await year.grades(omar)
@@ -63,6 +74,79 @@ def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom) ->
 
     with add_laptop(classroom) as laptop:
         asyncio.run(scenario())
+
+
+def test_planning_stops_nothing_but_unpublishing_does(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        await laptop.leave()
+        omar = await laptop.restart_offline()
+        (row,) = await omar.query(get_assignment, classroom.assignment)
+        await drafts.save_draft(omar, course=row.course, content=row.content)
+        await save_record(omar, BankBatch(), course=row.course, slot=1)
+        await require_synced(omar)
+        await drafts.unpublish(omar, course=row.course, item_id=row.assignment, content=row.content)
+        with pytest.raises(InvalidInputError, match="1 change"):
+            await require_synced(omar, [row.course])
+        await require_synced(omar, [])
+        await omar.send(CohortDelete(1), label="A change that names no course")
+        with pytest.raises(InvalidInputError, match="names no course"):
+            await require_synced(omar, [])
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario())
+
+
+def test_with_a_quorum_the_guard_waits_for_one_commit_timeout(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        await laptop.leave()
+        omar = await laptop.restart_offline()
+        await issuing.set_coefficient(omar, course=classroom.course, coefficient=200)
+        offline = await omar.status()
+        online = structs.replace(offline, quorum=True)
+        for status, commit_s in ((offline, 3600), (online, 0)):
+            with (
+                patch.object(omar, "status", side_effect=[status] * 2),
+                patch.object(omar.link, "timeouts", replace(omar.link.timeouts, commit_s=commit_s)),
+                pytest.raises(InvalidInputError, match="waiting to sync"),
+            ):
+                await require_synced(omar)
+
+        async def reconnect() -> object:
+            await laptop.sync()
+            return online
+
+        with patch.object(omar, "status", reconnect):
+            await require_synced(omar)
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario())
+
+
+@async_test
+async def test_a_report_signs_the_grades_that_synced_after_the_page_was_loaded(classroom: Classroom) -> None:
+    await start_year(classroom)
+    book = await load_gradebook(classroom.instructor, course=classroom.course)
+    await paste(classroom, "20")
+    await release(classroom, classroom.assignment)
+    report = GradeReport.extract(await create_report(classroom.instructor, book, book.lines[0]))
+    assert dict(report.summary)["Total"].startswith("100")
+
+
+@async_test
+async def test_a_coefficient_that_changes_during_the_confirmation_stops_issuing(classroom: Classroom) -> None:
+    sheet = await (await start_year(classroom)).grades()
+    await issuing.set_coefficient(classroom.instructor, course=classroom.course, coefficient=400)
+    with pytest.raises(InvalidInputError, match="have just changed"):
+        await issuing.issue_reports(classroom.instructor, sheet, sheet.lines)
+
+
+@async_test
+async def test_an_administrator_without_the_key_is_told_of_draft_grades(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    assert await closing.describe_unfinished(classroom.admin, year.terms) == ""
+    await paste(classroom, "20")
+    assert "1 unreleased grade" in await closing.describe_unfinished(classroom.admin, year.terms)
+    assert "1 item is unresolved" in await closing.describe_unfinished(classroom.instructor, year.terms)
 
 
 @pytest.mark.parametrize("is_released", [False, True])

@@ -1,6 +1,8 @@
 """What staff are told before they issue term grades. Mia starts with 18 of 20."""
 
+import dataclasses
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -126,7 +128,11 @@ async def test_an_unreadable_draft_is_never_signed_as_zero(classroom: Classroom)
     line = book.lines[0]
     cells = tuple(cell._replace(latest=GradeMark(unreadable=cell.is_draft)) for cell in line.cells)
     line = calculate_line(book, line._replace(cells=cells), await omar.now_ms())
-    with pytest.raises(InvalidInputError, match="count as zero"):
+    damaged = dataclasses.replace(book, lines=(line,))
+    with (
+        patch("lms_desktop.client.gradebook.reports.load_gradebook", return_value=damaged),
+        pytest.raises(InvalidInputError, match="count as zero"),
+    ):
         await create_report(omar, book, line)
 
 

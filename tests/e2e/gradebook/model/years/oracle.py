@@ -105,6 +105,18 @@ def _rank(cards: dict[str, Card]) -> dict[str, Card]:
     return ranked
 
 
+def _without_taken_places(cards: dict[str, Card], signed: dict[str, Card]) -> dict[str, Card]:
+    """Remove each position whose place is on a classmate's signed card, unless the two were and are tied."""
+    result = dict(cards)
+    for student, card in cards.items():
+        for holder, old in signed.items():
+            if holder != student and card.position and old.position:
+                place, _ranked, was_tied = old.position
+                if place == card.position[0] and not (was_tied and cards[holder].position == card.position):
+                    result[student] = card._replace(position=None)
+    return result
+
+
 def _correct(signed: Card, card: Card) -> Card:
     """Return a closed term's new card. It keeps its names, attendance and position."""
     position = signed.position if _graded(signed) <= _graded(card) else None
@@ -589,7 +601,12 @@ class Oracle:
         term = action.term
         students = self.term_students(action.school_class, term)
         cards = {student: self._current_card(action.school_class, term, student) for student in students}
-        for student, card in (_rank(cards) if self._ranks_cards else cards).items():
+        if self._ranks_cards:
+            cards = _rank(cards)
+        if term in self.closed:
+            earlier_cards = {each: self.cards[term, each][-1] for each in cards if (term, each) in self.cards}
+            cards = _without_taken_places(cards, earlier_cards)
+        for student, card in cards.items():
             versions = self.cards.setdefault((term, student), [card])
             signed = versions[-1]
             earlier = self._readable_earlier(self.teachers[action.school_class], term, student)
