@@ -21,6 +21,7 @@ from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.rollover.course_setup import set_up_courses
 from lms_desktop.school.cohorts.cohorts import CohortDelete
 from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.courses.drafts import DraftDelete
 from lms_desktop.school.quizzes.bank import BankBatch
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.trust.grade_reports import GradeReport
@@ -83,6 +84,7 @@ def test_planning_stops_nothing_but_unpublishing_does(classroom: Classroom) -> N
         (row,) = await omar.query(get_assignment, classroom.assignment)
         await drafts.save_draft(omar, course=row.course, content=row.content)
         await save_record(omar, BankBatch(), course=row.course, slot=1)
+        await omar.send(DraftDelete(1), label="Delete a draft")
         await require_synced(omar)
         await drafts.unpublish(omar, course=row.course, item_id=row.assignment, content=row.content)
         with pytest.raises(InvalidInputError, match="1 change"):
