@@ -42,7 +42,7 @@ OTHER_TABLES = {
         seen_records declined_submissions submission_storage_nodes cohort_enrolments scheduled_erasures
         promotions declared_bytes cards closed_rosters""",
     "Waiting or restorable": "unpublished_items waits wait_witnesses file_listings listed_courses",
-    "Former versions, which are erased with their items": "removed_drafts deleted_scans",
+    "Former versions, which are erased with their items": "removed_drafts deleted_scans withdrawn_answers",
     "About a class and its staff": "tutor_group_history class_pages records_keeper keeper_roles",
     "About a course": """
         courses groups staff revisions assignments unpublished_assignments materials sections plan

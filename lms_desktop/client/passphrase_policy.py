@@ -23,7 +23,7 @@ from lms_desktop.school.people.people import (
     PersonSetRole,
     get_person,
 )
-from lms_desktop.school.people.recovery_kit import KitRegister, KitReplace, KitSuspend
+from lms_desktop.school.people.recovery_kit import KitConfirm, KitRegister, KitReplace, KitSuspend
 from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersClear,
     ClassTeachersSet,
@@ -86,6 +86,7 @@ PASSPHRASE_CONDITIONS: Final[Mapping[type[Command], Condition]] = {
     CourseConfirmKit: _always,
     CourseRepairKeys: _always,
     GuestTokenAdd: _always,
+    KitConfirm: _always,
     KitRegister: _always,
     KitReplace: _always,
     KitSuspend: _always,

@@ -64,6 +64,7 @@ class Outcome(IntEnum):
     KIT_STATE_CHANGED = 721
     PROVISIONAL_ADMINISTRATOR = 930
     UNVOUCHED_KEY = 931
+    UNCONFIRMED_KIT = 932
     UNKNOWN_MACHINE = 60
     MACHINE_RETIRED = 61
     UNKNOWN_TOKEN = 62
@@ -302,6 +303,9 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.PROVISIONAL_ADMINISTRATOR: N_(
         "The recovery kit appointed you recently, so you cannot do this until your waiting period has ended. "
         "Another administrator can do it now."
+    ),
+    Outcome.UNCONFIRMED_KIT: N_(
+        "The school has a new recovery kit. Confirm it on your Dashboard, then try again."
     ),
     Outcome.UNVOUCHED_KEY: N_(
         "Someone without access changed this course's keys. Ask an administrator to hand the course over."

@@ -125,7 +125,9 @@ from lms_desktop.school.people.people import (
     WrappedKeysSet,
 )
 from lms_desktop.school.people.recovery_kit import (
+    FIRST_KIT,
     AdministratorAppoint,
+    KitConfirm,
     KitRegister,
     KitReplace,
     KitSuspend,
@@ -222,6 +224,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CourseRepairKeys: STAFF_AND_ADMINISTRATOR,
     KitRegister: ("administrator",),
     CourseConfirmKit: STAFF,
+    KitConfirm: ("administrator", "instructor", "assistant", "other assistant", "other teacher"),
     KitReplace: ("administrator",),
     KitSuspend: ("administrator",),
     AdministratorAppoint: ("kit",),
@@ -479,6 +482,7 @@ def _build_scenario() -> Scenario:
         world.make_registration(),
         world.make_replacement(RecoveryKey(seed("new kit")[:16])),
         CourseConfirmKit(course, make_generation(instructor, number=2), group_keys),
+        KitConfirm(FIRST_KIT),
         KitSuspend(get_kit(world.db)[0].state),
         world.make_appointment("nia"),
         world.sign_repair(CourseRepairKeys(course, make_generation(instructor, number=2), group_keys)),

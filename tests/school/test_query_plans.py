@@ -43,6 +43,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.get_thread, (1,)),
     (threads.list_posts, (1,)),
     (threads.list_class_answers, (1, 1)),
+    (threads.list_withdrawn_answers, (1,)),
     (threads.list_unanswered_counts, (1,)),
     (threads.list_unread_replies, (1,)),
     (attendance.list_lesson_changes, (1, 1, 2)),

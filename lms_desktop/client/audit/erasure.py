@@ -114,6 +114,7 @@ async def erase(
     reason: str,
     person: int | None = None,
     departure: int = 0,
+    with_drafts: bool = False,
     on_progress: Callable[[int], None] = lambda done: None,
 ) -> bool:
     """Purge the content of log entries on every machine.
@@ -125,6 +126,7 @@ async def erase(
             reasons for their extensions and exemptions, even if there are no entries.
         departure: The log entry that deactivated `person`, or 0. If it is given, nodes reject the erasure
             when the person has been reactivated since.
+        with_drafts: Also erase the drafts that led to the items that these entries published.
         on_progress: Called with the number of entries sent so far.
 
     Returns:
@@ -141,7 +143,8 @@ async def erase(
     is_committed = True
     for start in range(0, len(indexes) or int(person is not None), MAX_PURGE_ENTRIES):
         batch = tuple(indexes[start : start + MAX_PURGE_ENTRIES])
-        sent = await session.send(Purge(batch, clean_reason, person, departure), label=_("Erase content"))
+        purge = Purge(batch, clean_reason, person, departure, with_drafts=with_drafts)
+        sent = await session.send(purge, label=_("Erase content"))
         is_committed = is_committed and not sent.is_pending
         on_progress(start + len(batch))
     return is_committed

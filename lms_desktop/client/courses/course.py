@@ -63,6 +63,7 @@ from lms_desktop.school.courses.materials import (
     list_materials,
 )
 from lms_desktop.school.courses.sections import SectionRow, list_sections
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRow, Role, list_people
 from lms_desktop.school.people.recovery_kit import get_trusted_kit
 from lms_desktop.school.queries import Row
@@ -271,12 +272,19 @@ async def create_course(session: Session, content: Course, *, year: int = 0) -> 
     return await session.send(await prepare_course(session, content, year=year), label=label)
 
 
+async def load_kit_recipient(session: Session) -> Recipient:
+    """Return the kit for the user's new courses. Raises `InvalidInputError` if she must confirm one first."""
+    kits = await session.query(get_trusted_kit, session.person.number)
+    if not kits:
+        raise InvalidInputError(Outcome.UNCONFIRMED_KIT.message)
+    return Recipient(kits[0].generation, kits[0].encryption)
+
+
 async def prepare_course(
     session: Session, content: Course, copy_of: int | None = None, *, year: int = 0
 ) -> Callable[[CommandRef], CourseCreate]:
     """Return a function that builds the command of `create_course` for a command ID."""
-    (kit,) = await session.query(get_trusted_kit, session.person.number)
-    recovery = Recipient(kit.generation, kit.encryption)
+    recovery = await load_kit_recipient(session)
     recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
 
     def build(command_id: CommandRef) -> CourseCreate:

@@ -308,19 +308,23 @@ async def copy_as_draft(
     source: Draft[Content] | None = None,
     publish_at: int | None = None,
     place: Placement | None = None,
+    restores: int | None = None,
 ) -> WriteResult:
     """Save stored content as a new draft.
 
     Args:
         source: The draft that holds the content's files, in any course. None if they are published.
         publish_at: When to publish it, in ms UTC.
+        restores: The removed draft or unpublished item whose extensions it takes over.
 
     Raises:
         CannotDecryptError, NodeRequestError: The files are not available.
         CommandRejectedError: The draft was rejected.
     """
     encrypted = await _reencrypt_files(session, course, content, source)
-    return await _send_draft(session, course, content, encrypted, publish_at, None, place=place)
+    return await _send_draft(
+        session, course, content, encrypted, publish_at, None, place=place, restores=restores
+    )
 
 
 def new_payload(content: Content) -> DraftContent:
@@ -391,7 +395,7 @@ def _validate_dates(content: Content) -> None:
         require_ordered_dates(content)
 
 
-async def _send_draft(
+async def _send_draft(  # noqa: PLR0913
     session: Session,
     course: int,
     content: Content,
@@ -400,6 +404,7 @@ async def _send_draft(
     replaces: int | None,
     *,
     place: Placement | None = None,
+    restores: int | None = None,
 ) -> WriteResult:
     """Send a draft in its own client session, so that other commands do not wait for its files."""
     # Nodes cannot check encrypted content, and an invalid draft could never be decoded again.
@@ -412,7 +417,7 @@ async def _send_draft(
     ciphertext, schedule = await encrypt_draft(session, course, content, payload, publish_at, command_id)
     plan_id = None if isinstance(content, Announcement) else await reserve(session, course, place)
     is_section = isinstance(content, Section) and not content.is_subheading
-    command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section)
+    command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section, restores)
     label = _("Draft")  # no title: the outbox is not encrypted, and is handed to other machines
     envelope = session.sign(session.keys, command_id, command)
     if replaces is not None:

@@ -15,7 +15,7 @@ from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (
     MAX_RECOVERED_GROUP_KEYS,
@@ -33,12 +33,20 @@ from lms_desktop.school.courses.key_holders import (
     StaffAccessRow,
     list_course_keys,
     list_courses_awaiting_kit,
+    list_courses_with_untrusted_kit,
     list_staff_access,
     list_unsettled_course_keys,
 )
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.recovery_kit import KitStatus, PrintedKitRow, get_course_kit, list_kits
+from lms_desktop.school.people.recovery_kit import (
+    KitConfirm,
+    KitStatus,
+    PrintedKitRow,
+    get_course_kit,
+    get_trusted_kit,
+    list_kits,
+)
 from lms_desktop.trust.primitives import EncryptionKey
 
 log = logging.getLogger(__name__)
@@ -86,6 +94,8 @@ async def rotate_exposed_keys(session: Session) -> None:
     """
     async with session.feature_state(_RotationLock):
         for course in await _list_unsettled_courses(session):
+            if await needs_kit_confirmation(session, course.course):
+                continue
             if (course.is_exposed or course.is_provisional) and await _can_rotate(session):
                 try:
                     command = await _build_rotation(session, course.course)
@@ -93,6 +103,12 @@ async def rotate_exposed_keys(session: Session) -> None:
                 except (CannotDecryptError, CommandRejectedError) as error:
                     # A colleague may have been faster.
                     log.info("did not rotate a course key: %s", type(error).__name__)
+
+
+async def needs_kit_confirmation(session: Session, course_id: int) -> bool:
+    """Return whether a provisioned course cannot be used until the user confirms the recovery kit."""
+    rows = await session.query(list_courses_with_untrusted_kit, session.person.number)
+    return any(row.course == course_id and row.is_provisional for row in rows)
 
 
 async def is_key_safe(session: Session, course: int) -> bool:
@@ -130,9 +146,16 @@ async def approve_colleague(session: Session, approval: ColleagueApproval) -> No
 
 
 async def list_kit_approvals(session: Session) -> list[KitApproval]:
-    """Return the current recovery kit if it waits for course keys that the user holds, or an empty list."""
-    courses = tuple(await session.query(list_courses_awaiting_kit, session.person.number))
-    kits = await session.query(list_kits) if courses else ()
+    """Return the current recovery kit if the user's present or future courses wait for her to confirm it."""
+    if session.person.role is Role.STUDENT:
+        return []
+    user_id = session.person.number
+    awaiting = await session.query(list_courses_awaiting_kit, user_id)
+    untrusted = await session.query(list_courses_with_untrusted_kit, user_id)
+    courses = (*awaiting, *(row for row in untrusted if row not in awaiting))
+    if not courses and await session.query(get_trusted_kit, user_id):
+        return []
+    kits = await session.query(list_kits)
     return [KitApproval(kit, courses) for kit in kits if kit.status is KitStatus.CURRENT]
 
 
@@ -144,17 +167,20 @@ async def approve_kit(session: Session, kit: PrintedKitRow) -> None:
         InvalidInputError: The named courses failed, for example because of a forged key. The others are done.
     """
     failures = []
+    label = _("Confirm the new recovery kit")
     async with session.feature_state(_RotationLock):
         await settle_outbox(session)
+        await commit(session, await session.send(KitConfirm(kit.generation), label=label))
         for row in await session.query(list_courses_awaiting_kit, session.person.number):
             try:
                 newest = await load_newest_keys(session, row.course)
                 staff = await session.query(list_staff_access, row.course)
                 change = await build_staff_change(session, row.course, newest, staff, kit)
                 command = CourseConfirmKit(row.course, change.generation, change.groups)
-                await commit(session, await session.send(command, label=_("Confirm the new recovery kit")))
+                await commit(session, await session.send(command, label=label))
             except (CannotDecryptError, CommandRejectedError):
                 failures.append(row.title)
+    await rotate_exposed_keys(session)
     if failures:
         raise InvalidInputError(
             _("The new kit does not open these courses yet: {titles}.").format(titles=", ".join(failures)),

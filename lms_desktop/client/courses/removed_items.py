@@ -20,6 +20,7 @@ from lms_desktop.school.courses.drafts import DraftContent, list_removed_drafts,
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.messages.threads import ClassAnswerWithdraw, list_withdrawn_answers
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import record_label
@@ -56,8 +57,14 @@ async def load_removed_items(session: Session, course_id: int) -> list[RemovedIt
     for revision in await session.query(list_unpublished_revisions, course_id):
         content = decode(_CONTENT_TYPES[revision.item_type], revision.content)
         text = _("Unpublished: “{title}”").format(title=content.title)
-        restore = partial(drafts.copy_as_draft, session, course=course_id, content=content)
+        restore = partial(
+            drafts.copy_as_draft, session, course=course_id, content=content, restores=revision.item
+        )
         items.append(RemovedItem(text, revision.author_name, revision.timestamp, restore))
+    for answer in await session.query(list_withdrawn_answers, course_id):
+        text = _("Class answer: “{title}”").format(title=answer.title)
+        republish = partial(session.send, ClassAnswerWithdraw(answer.answer, withdrawn=False), label=text)
+        items.append(RemovedItem(text, answer.author_name, answer.timestamp, republish))
     for row in await session.query(list_decisions, course_id):
         undo = partial(session.send, DecisionUndo(course_id, row.decision), label=_("Reopen a review"))
         items.append(RemovedItem(_describe(row), row.author_name, row.timestamp, undo))
@@ -85,7 +92,9 @@ async def _load_drafts(session: Session, course_id: int) -> list[RemovedItem]:
 async def _restore_draft(session: Session, draft: drafts.Draft[drafts.Content]) -> WriteResult:
     """Save a draft as a new one, with its latest rubric and tests."""
     course_id = draft.row.course
-    sent = await drafts.copy_as_draft(session, course=course_id, content=draft.content, source=draft)
+    sent = await drafts.copy_as_draft(
+        session, course=course_id, content=draft.content, source=draft, restores=draft.number
+    )
     new_ids = {draft.row.stable_id: await commit(session, sent)}
     for record in await load_copyable_records(session, course=course_id, assignment=draft.row.stable_id):
         await Copier(session, course_id).add_record(record, new_ids)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit
-from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.course import get_course, load_kit_recipient
 from lms_desktop.client.courses.key_rotation import load_group_predecessor, load_next_number
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
@@ -29,7 +29,7 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.key_holders import StaffAccessRow, list_staff_access
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import get_person_keys, list_people
-from lms_desktop.school.people.recovery_kit import get_course_kit, get_trusted_kit
+from lms_desktop.school.people.recovery_kit import get_course_kit
 from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.schema import Command
 
@@ -153,8 +153,7 @@ async def provision_course(
     Raises like `load_recipients` and `commit`.
     """
     recipients = await load_recipients(session, staff)
-    (kit,) = await session.query(get_trusted_kit, session.person.number)
-    recovery = Recipient(kit.generation, kit.encryption)
+    recovery = await load_kit_recipient(session)
 
     def build(command_id: CommandRef) -> CourseProvision:
         generation = create_key_generation(

@@ -14,12 +14,18 @@ from dataclasses import dataclass
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.copy import fill_course, has_private_content, preview_copy
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.courses.key_rotation import is_key_safe, load_newest_keys, rotate_exposed_keys
+from lms_desktop.client.courses.key_rotation import (
+    is_key_safe,
+    load_newest_keys,
+    needs_kit_confirmation,
+    rotate_exposed_keys,
+)
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.recovery.lost_changes import load_lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.key_holders import list_key_knowers, list_staff_access
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.recovery_kit import get_course_kit, get_trusted_kit
 from lms_desktop.school.rollover.provisioning import (
     CopyStage,
@@ -39,12 +45,14 @@ class PendingCopy:
     Attributes:
         holders: The names of the instructors who hold the old course's key.
         new_readers: The names of those who know the new course's key, but not the old one.
+        awaits_kit: Nothing can be copied until the user confirms the recovery kit.
     """
 
     row: PendingCopyRow
     holds_old_key: bool
     holders: tuple[str, ...]
     new_readers: tuple[str, ...]
+    awaits_kit: bool = False
 
     @property
     def can_copy(self) -> bool:
@@ -59,11 +67,15 @@ class PendingCopy:
     @property
     def is_automatic(self) -> bool:
         """Whether the user's app can add anything without asking her."""
+        if self.awaits_kit:
+            return False
         return self.row.stage is CopyStage.NOTHING or self.is_private_copy_safe
 
     @property
     def message(self) -> str:
         """What the course is waiting for, and what to do."""
+        if self.awaits_kit:
+            return Outcome.UNCONFIRMED_KIT.message
         if self.holds_old_key and self.new_readers:
             text = _("Copy last year's question bank and drafts? {names} will be able to read them.")
             return text.format(names=", ".join(self.new_readers))
@@ -93,7 +105,10 @@ async def load_pending_copies(session: Session, course_id: int = 0) -> list[Pend
             holders = await _load_key_holders(session, row.source)
             new_readers = tuple(knower.name for knower in knowers if knower.person not in holders)
             new_readers += await _name_new_kit(session, row)
-            pending.append(PendingCopy(row, user_id in holders, tuple(holders.values()), new_readers))
+            awaits_kit = await needs_kit_confirmation(session, row.course)
+            pending.append(
+                PendingCopy(row, user_id in holders, tuple(holders.values()), new_readers, awaits_kit)
+            )
     return pending
 
 
@@ -101,8 +116,8 @@ async def _name_new_kit(session: Session, row: PendingCopyRow) -> tuple[str, ...
     """Name the new course's kit as a reader, unless it opens the old course or the user trusts it."""
     (kit,) = await session.query(get_course_kit, row.course)
     (source_kit,) = await session.query(get_course_kit, row.source)
-    (trusted_kit,) = await session.query(get_trusted_kit, session.person.number)
-    if kit in (source_kit, trusted_kit):
+    trusted_kits = await session.query(get_trusted_kit, session.person.number)
+    if kit in (source_kit, *trusted_kits):
         return ()
     return (_("Whoever has the recovery kit {id}").format(id=kit.printed_id),)
 
@@ -179,6 +194,8 @@ async def _copy(
     includes_private: bool,
     on_progress: Callable[[str, int, int], None],
 ) -> Failures:
+    if await needs_kit_confirmation(session, row.course):
+        raise CannotDecryptError(Outcome.UNCONFIRMED_KIT.message)
     await session.decryptor.staff_recipient(row.course)  # Raises unless the key has been rotated.
     if not await is_key_safe(session, row.course):
         raise CannotDecryptError(

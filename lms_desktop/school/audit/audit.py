@@ -77,6 +77,8 @@ class Purge(Command):
         person: Set when all of a person's content is being erased. Their course staff then purge the
             overrides about them, which only staff can identify.
         proofs: Staff must give one for each such override.
+        with_drafts: Also erase the drafts that led to the items that these entries published. Nodes cannot
+            check that an item came from the draft that its author names, so the administrator decides.
     """
 
     entries: Annotated[
@@ -87,6 +89,7 @@ class Purge(Command):
     person: Number | None = None
     departure: Departure = 0
     proofs: SubjectProofs = ()
+    with_drafts: bool = False
 
 
 class Checkpoint(Command):
@@ -230,7 +233,8 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     require_not_returned(db, command.person, command.departure)
     erased_forms = _require_erasable(command.entries, ctx)
     newly_erased = _erase_entries(db, erased_forms, ctx)
-    erase_drafts_of(db, newly_erased)
+    if command.with_drafts and not is_automatic:
+        erase_drafts_of(db, newly_erased)
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())
     unschedule = "DELETE FROM school_scheduled_erasures WHERE position"
     execute_for_entries(db, unschedule, erased_forms)

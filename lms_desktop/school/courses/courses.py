@@ -20,7 +20,7 @@ from lms_desktop.school.machines.lifecycle import EpochRow, list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, key_generation_of, role_of
-from lms_desktop.school.people.recovery_kit import get_course_kit, has_taken_effect
+from lms_desktop.school.people.recovery_kit import get_course_kit, has_taken_effect, trusts_kit
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
@@ -623,12 +623,16 @@ def change_course_keys(
 ) -> RuleResult:
     """Store the next key generation of a course and of each of its groups, or reject the command.
 
-    The course keeps its recovery kit, unless `new_kit` gives the generation of another.
+    The course keeps its recovery kit, unless `new_kit` gives the generation of another. The office chose the
+    kit of a provisioned course, so the teacher who makes its first usable key must trust that kit.
     """
     previous = _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     kit = new_kit or get_course_kit(db, command.course)[0].generation
     _check_course_key(db, command.generation, previous, kit)
+    is_holder = any(holder.person == ctx.author for holder in command.generation.staff)
+    if is_holder and is_provisional_key(db, command.course, previous):
+        require(trusts_kit(db, ctx.author, kit), Outcome.UNCONFIRMED_KIT)
     number = command.generation.number
     staff = command.generation.members
     groups = {row[0]: row[2] for row in db.execute(_GROUPS, (command.course,))}

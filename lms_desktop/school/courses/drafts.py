@@ -138,6 +138,8 @@ class DraftSave(Command):
 
     The draft takes the replaced item's place in the course plan. A new draft gets the entry ``plan_id``,
     which is None for an announcement.
+
+    A new draft takes over the extensions and extra attempts of the deleted item that it ``restores``.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
@@ -149,13 +151,14 @@ class DraftSave(Command):
     files: AttachedBlob | None = None
     plan_id: Number | None = None
     is_section: bool = False
+    restores: Number | None = None
 
     def attached_blob(self) -> AttachedBlob | None:
         return self.files
 
 
 class DraftDelete(Command):
-    """Delete a draft (course staff)."""
+    """Delete a draft (course staff). Its extensions and extra attempts are kept, to be restored with it."""
 
     TRAITS = Trait.RESTORABLE
 
@@ -182,7 +185,12 @@ def draft_reference(draft: int, payload: DraftContent) -> DraftReference:
 
 
 register_tables(f"""
-CREATE TABLE IF NOT EXISTS school_removed_drafts (draft INTEGER PRIMARY KEY, stable_id INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS school_removed_drafts (
+    draft INTEGER PRIMARY KEY,
+    stable_id INTEGER NOT NULL,
+    plan_id INTEGER -- its entry in the course plan, unless another draft took that over
+);
+CREATE INDEX IF NOT EXISTS school_removed_drafts_plan ON school_removed_drafts (plan_id);
 CREATE TABLE IF NOT EXISTS school_drafts (
     draft INTEGER PRIMARY KEY,
     course INTEGER NOT NULL,
@@ -210,10 +218,11 @@ CREATE TABLE IF NOT EXISTS school_draft_sources (
     course INTEGER NOT NULL,
     source INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS school_draft_sources_source ON school_draft_sources (source);
 """)
 """An unpublished assignment's ``successor`` is the draft or assignment that it has since become.
 
-The ``source`` of a draft or published item is the one that it replaced.
+The ``source`` of a draft or published item is the one that it replaced or restored.
 """
 
 _WORK_ACTIVITY = """
@@ -260,6 +269,9 @@ def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> 
         plan_id = require_plan_id(db, command.course, command.replaces, command.plan_id)
         set_plan_record(db, command.course, plan_id, draft, is_section=command.is_section)
     stable_id = _carry_over(db, command.course, command.replaces, draft)
+    if command.replaces is None:
+        restored = command.restores or _last_draft_of(db, command.course, command.plan_id)
+        _restore_overrides(db, command.course, restored, draft)
     if item_type:
         _unpublish(db, item_type, command.replaces)
     if item_type == "assignment":
@@ -351,6 +363,42 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
     return int(row[0])
 
 
+def _last_draft_of(db: Database, course: int, plan_id: int | None) -> int | None:
+    """Return the last draft that a plan entry had. A restored quiz returns to its entry without a draft."""
+    sql = """SELECT x.draft FROM school_removed_drafts x CROSS JOIN school_items i ON i.item = x.draft
+        WHERE x.plan_id = ? AND i.course = ? ORDER BY i.position DESC LIMIT 1"""
+    row = db.execute(sql, (plan_id, course)).fetchone()
+    return None if row is None else int(row[0])
+
+
+def _restore_overrides(db: Database, course: int, restored: int | None, new: int) -> None:
+    """Give a new item the overrides and extra attempts of a restored one, unless they are still in use.
+
+    They follow an item through its versions, so they may belong to any successor of the restored version.
+    """
+    if restored is None:
+        return
+    sql = """
+        WITH RECURSIVE later (item) AS (
+            SELECT :restored
+            UNION SELECT s.item FROM later CROSS JOIN school_draft_sources s
+                ON s.source = later.item AND s.course = :course)
+        SELECT item FROM later WHERE item NOT IN (SELECT draft FROM school_drafts)
+            AND item NOT IN (SELECT assignment FROM school_assignments)"""
+    for (old,) in db.execute(sql, {"restored": restored, "course": course}).fetchall():
+        params = {"course": course, "old": old, "new": new}
+        db.execute(
+            "UPDATE school_overrides SET assignment = :new WHERE course = :course AND assignment = :old",
+            params,
+        )
+        db.execute(
+            """UPDATE OR IGNORE school_attempt_grants SET assignment = :new WHERE assignment = :old
+            AND EXISTS (SELECT 1 FROM school_items WHERE item = :old AND course = :course)""",
+            params,
+        )
+    db.execute("INSERT OR IGNORE INTO school_draft_sources VALUES (?, ?, ?)", (new, course, restored))
+
+
 def erase_drafts_of(db: Database, positions: Collection[int]) -> None:
     """Schedule the erasure of the drafts that led to the items published at these log indexes."""
     published = "SELECT revision FROM school_revisions WHERE position"
@@ -375,10 +423,10 @@ def find_assignment(db: Database, assignment: int) -> tuple[int, int] | None:
 
 
 def _delete_draft(db: Database, draft: int) -> None:
-    db.execute(
-        "INSERT INTO school_removed_drafts SELECT draft, stable_id FROM school_drafts WHERE draft = ?",
-        (draft,),
-    )
+    sql = """INSERT INTO school_removed_drafts
+        SELECT draft, stable_id, (SELECT p.plan_id FROM school_plan p WHERE p.record = draft)
+        FROM school_drafts WHERE draft = ?"""
+    db.execute(sql, (draft,))
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
     remove_item(db, draft)
     clear_plan_record(db, draft)
@@ -410,10 +458,6 @@ def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext)
     (course,) = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
     require_instructor(db, course, ctx)
     _delete_draft(db, command.draft)
-    sql = "DELETE FROM school_overrides WHERE assignment = ? RETURNING override"
-    for (override,) in db.execute(sql, (command.draft,)).fetchall():
-        discard_item(db, override)
-    db.execute("DELETE FROM school_attempt_grants WHERE assignment = ?", (command.draft,))
     db.execute(
         "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
         (course, command.draft),
@@ -488,6 +532,8 @@ def publish_to_course(
         if scheduled_by is not None:  # Only a schedule's commitment shows that the item repeats the draft.
             discard_item(db, draft.draft)
         lift_embargo(db, draft.secret)
+    else:
+        _restore_overrides(db, course, _last_draft_of(db, course, plan_id), item)
     if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
         set_plan_record(db, course, plan_id, item, is_section=is_section)
     return Publication(item, scheduled_by, stable_id)
@@ -560,6 +606,7 @@ def list_removed_drafts(db: Database, course: int) -> list[DraftRow]:
 class UnpublishedRevisionRow(Row):
     """A revision of an unpublished assignment, material, section or announcement, still encoded."""
 
+    item: int
     item_type: str
     content: bytes
     author_name: str
@@ -570,7 +617,8 @@ class UnpublishedRevisionRow(Row):
 def list_unpublished_revisions(db: Database, course: int) -> list[UnpublishedRevisionRow]:
     """Return the revisions of a course's unpublished items, except quizzes and erased ones, oldest first."""
     sql = """
-        SELECT u.item_type, r.content, r.timestamp, p.name AS author_name FROM school_unpublished_items u
+        SELECT u.item, u.item_type, r.content, r.timestamp, p.name AS author_name
+        FROM school_unpublished_items u
         CROSS JOIN school_revisions r ON r.item = u.item JOIN school_people p ON p.person = r.author
         WHERE u.course = ? AND u.item_type <> 'quiz'
             AND r.position NOT IN (SELECT position FROM school_erased) ORDER BY r.position"""

@@ -20,7 +20,7 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.encrypted_items import is_provisional_key, provisional_key_sql
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
-from lms_desktop.school.people.recovery_kit import FIRST_KIT, current_kit, get_course_kit
+from lms_desktop.school.people.recovery_kit import FIRST_KIT, current_kit, get_course_kit, trusts_kit
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, rule
 from lms_desktop.school.schema import Database, length_range
@@ -210,9 +210,22 @@ def list_courses_awaiting_kit(db: Database, person: int = 0) -> list[CourseKeyRo
     where = f"""{kit:d} <> (SELECT g.parent_generation FROM school_key_generations g
         WHERE g.owner = c.course AND g.generation = c.generation)"""
     if person:
-        where += f""" AND c.course IN (SELECT s.course FROM school_staff s
-            WHERE s.person = {person:d} AND s."group" = 0 AND {HOLDS_KEY_SQL})"""
+        where += f" AND {_is_held_sql(person)}"
     return _select_course_keys(db, where)
+
+
+@query
+def list_courses_with_untrusted_kit(db: Database, person: int) -> list[CourseKeyRow]:
+    """Return the courses, by title, whose key a person holds and whose kit they have not agreed to."""
+    if current_kit(db).generation == FIRST_KIT:
+        return []
+    rows = _select_course_keys(db, _is_held_sql(person))
+    return [row for row in rows if not trusts_kit(db, person, get_course_kit(db, row.course)[0].generation)]
+
+
+def _is_held_sql(person: int) -> str:
+    return f"""c.course IN (SELECT s.course FROM school_staff s
+        WHERE s.person = {person:d} AND s."group" = 0 AND {HOLDS_KEY_SQL})"""
 
 
 def _select_course_keys(db: Database, where: str) -> list[CourseKeyRow]:
@@ -252,10 +265,7 @@ def _apply_course_confirm_kit(db: Database, command: CourseConfirmKit, ctx: Comm
     # An administrator could otherwise forge a key, confirm her own kit, and declare the forgery repaired.
     sql = "SELECT 1 FROM school_unvouched_courses WHERE course = ?"
     require_no_row(db, Outcome.UNVOUCHED_KEY, sql, (command.course,))
-    kit = current_kit(db).generation
-    result = change_course_keys(db, command, ctx, kit)
-    db.execute("INSERT OR REPLACE INTO school_kit_confirmations VALUES (?, ?)", (ctx.author, kit))
-    return result
+    return change_course_keys(db, command, ctx, current_kit(db).generation)
 
 
 def _require_same_holders(db: Database, command: CourseSetStaff, ctx: CommandContext) -> None:

@@ -132,8 +132,15 @@ CREATE INDEX IF NOT EXISTS school_overrides_course ON school_overrides (course);
     ),
 )
 def _apply_override(db: Database, command: Override, ctx: CommandContext) -> RuleResult:
-    """Store an override, even in an archived course, so that it can be reissued for a student's new keys."""
-    draft = db.execute("SELECT course FROM school_drafts WHERE draft = ?", (command.assignment,)).fetchone()
+    """Store an override, even in an archived course, so that it can be reissued for a student's new keys.
+
+    Those of a deleted draft can be reissued too, which is also how their reasons are erased.
+    """
+    sql = """
+        SELECT course FROM school_drafts WHERE draft = :id
+        UNION ALL SELECT course FROM school_overrides
+        WHERE assignment = :id AND :id NOT IN (SELECT assignment FROM school_assignments) LIMIT 1"""
+    draft = db.execute(sql, {"id": command.assignment}).fetchone()
     course = draft[0] if draft else require_assignment(db, command.assignment).course
     require_staff(db, course, ctx)
     content = command.content

@@ -146,11 +146,12 @@ class ClassAnswer(Command):
 
 
 class ClassAnswerWithdraw(Command):
-    """Withdraw a class answer (course staff)."""
+    """Withdraw a class answer, or publish a withdrawn one again (course staff)."""
 
     TRAITS = Trait.RESTORABLE
 
     answer: Number
+    withdrawn: bool = True
 
 
 class ReplySeen(Command):
@@ -200,6 +201,19 @@ CREATE TABLE IF NOT EXISTS school_class_answers (
 );
 CREATE INDEX IF NOT EXISTS school_class_answers_course ON school_class_answers (course, position);
 CREATE INDEX IF NOT EXISTS school_class_answers_question ON school_class_answers (question);
+CREATE TABLE IF NOT EXISTS school_withdrawn_answers (
+    answer INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    question INTEGER,
+    title TEXT NOT NULL,
+    text TEXT NOT NULL,
+    pages BLOB NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_withdrawn_answers_course ON school_withdrawn_answers (course, position);
 CREATE TABLE IF NOT EXISTS school_class_answers_seen (
     answer INTEGER NOT NULL,
     student INTEGER NOT NULL,
@@ -424,13 +438,12 @@ def _check_citation(db: Database, course: int, citation: Citation) -> None:
 
 
 def _erase_answers(db: Database, positions: Sequence[int]) -> None:
-    answers = execute_for_entries(
-        db, "SELECT answer, pages FROM school_class_answers WHERE position", positions
-    )
-    for answer, pages in answers:
-        erased_pages = encode_compact(tuple(map(without_content, decode(tuple[Citation, ...], pages))))
-        values = (ERASED_TEXT, erased_pages, answer)
-        db.execute("UPDATE school_class_answers SET title = ?, text = '', pages = ? WHERE answer = ?", values)
+    for table in ("school_class_answers", "school_withdrawn_answers"):
+        answers = execute_for_entries(db, f"SELECT answer, pages FROM {table} WHERE position", positions)
+        for answer, pages in answers:
+            erased_pages = encode_compact(tuple(map(without_content, decode(tuple[Citation, ...], pages))))
+            values = (ERASED_TEXT, erased_pages, answer)
+            db.execute(f"UPDATE {table} SET title = ?, text = '', pages = ? WHERE answer = ?", values)
 
 
 @rule(
@@ -453,6 +466,7 @@ def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext)
         require(question.author == question.student, Outcome.PRIVATE_THREAD)
     for citation in command.pages:
         _check_citation(db, command.course, citation)
+    require_unused_id(db, "school_withdrawn_answers", "answer", ctx)
     answer = require_unused_id(db, "school_class_answers", "answer", ctx)
     insert(
         db,
@@ -484,19 +498,25 @@ def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext)
     205,
     N_("{who} tried to unpublish a class answer."),
     N_("{who} unpublished the class answer “{subject}” in “{course}”."),
+    N_("{who} restored the class answer “{subject}” in “{course}”."),
 )
 def _apply_class_answer_withdraw(
     db: Database, command: ClassAnswerWithdraw, ctx: CommandContext
 ) -> RuleResult:
-    """Delete the answer. Its thread becomes unanswered unless it has another reply."""
+    """Hide or restore the answer. Its thread is unanswered meanwhile, unless it has another reply."""
+    source = "school_class_answers" if command.withdrawn else "school_withdrawn_answers"
+    target = "school_withdrawn_answers" if command.withdrawn else "school_class_answers"
     course, question, title, position = require_row(
         db,
         Outcome.UNKNOWN_REPLY,
-        "SELECT course, question, title, position FROM school_class_answers WHERE answer = ?",
+        f"SELECT course, question, title, position FROM {source} WHERE answer = ?",
         (command.answer,),
     )
     require_instructor(db, course, ctx)
-    db.execute("DELETE FROM school_class_answers WHERE answer = ?", (command.answer,))
+    db.execute(f"INSERT INTO {target} SELECT * FROM {source} WHERE answer = ?", (command.answer,))
+    db.execute(f"DELETE FROM {source} WHERE answer = ?", (command.answer,))
+    if question is not None and not command.withdrawn:
+        _mark_answered(db, question)
     db.execute("DELETE FROM school_class_answers_seen WHERE answer = ?", (command.answer,))
     db.execute(
         "UPDATE school_threads SET waiting = coalesce(waiting, :now) WHERE question = :id "
@@ -505,7 +525,12 @@ def _apply_class_answer_withdraw(
         {"now": ctx.timestamp, "id": question},
     )
     return RuleResult(
-        (command.answer,), Changes.MESSAGES, course=course, subject=title, subject_index=position
+        (command.answer,),
+        Changes.MESSAGES,
+        course=course,
+        count=int(not command.withdrawn),
+        subject=title,
+        subject_index=position,
     )
 
 
@@ -800,6 +825,25 @@ def list_class_answers(db: Database, course: int, person: int) -> list[ClassAnsw
         {"course": course, "person": person},
     )
     return fetch_rows(ClassAnswerRow, cursor)
+
+
+class WithdrawnAnswerRow(Row):
+    """A withdrawn class answer, which was posted at ``timestamp`` (Unix ms)."""
+
+    answer: int
+    title: str
+    author_name: str
+    timestamp: int
+
+
+@query
+def list_withdrawn_answers(db: Database, course: int) -> list[WithdrawnAnswerRow]:
+    """Return a course's withdrawn class answers, except erased ones, oldest first."""
+    sql = """
+        SELECT w.answer, w.title, w.timestamp, p.name AS author_name
+        FROM school_withdrawn_answers w CROSS JOIN school_people p ON p.person = w.author
+        WHERE w.course = ? AND w.position NOT IN (SELECT position FROM school_erased) ORDER BY w.position"""
+    return fetch_rows(WithdrawnAnswerRow, db.execute(sql, (course,)))
 
 
 @query

@@ -24,6 +24,7 @@ from lms_desktop.school.people.people import (
     register_person_keys,
     require_administrator,
     require_established,
+    role_of,
     set_account_active,
 )
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -110,6 +111,12 @@ class KitSuspend(Command):
     state: KitState
 
 
+class KitConfirm(Command):
+    """Agree that the current kit may open one's new courses (staff). Apps never send it without asking."""
+
+    generation: Number
+
+
 class KitReplace(Command):
     """Add a recovery kit, and cancel any pending one (administrators).
 
@@ -194,7 +201,7 @@ CREATE TABLE IF NOT EXISTS school_kits (
 CREATE INDEX IF NOT EXISTS school_kits_status ON school_kits (status);
 CREATE TABLE IF NOT EXISTS school_kit_confirmations (
     person INTEGER PRIMARY KEY,
-    kit INTEGER NOT NULL -- the newest kit to which the person has given a course
+    kit INTEGER NOT NULL -- the newest kit that the person has confirmed
 );
 CREATE TABLE IF NOT EXISTS school_kit_events (
     counter INTEGER PRIMARY KEY,
@@ -252,13 +259,21 @@ def has_taken_effect(db: Database, generation: int) -> bool:
 
 @query
 def get_trusted_kit(db: Database, person: int) -> list[PrintedKitRow]:
-    """Return one row with the kit for a person's new courses.
+    """Return the kit for a person's new courses: the newest that they printed or confirmed, or the first.
 
-    It is the newest that is older than their account, or that they printed or confirmed.
+    There is no row if that kit was replaced before their account was made, because it may have been stolen.
     """
-    is_trusted = """k.generation < ?1 OR k.author = ?1
+    is_trusted = f"""k.generation = {FIRST_KIT} OR k.author = ?1
         OR k.generation IN (SELECT kit FROM school_kit_confirmations WHERE person = ?1)"""
-    return _select_kits(db, f"{_HAS_TAKEN_EFFECT} AND ({is_trusted})", person)[-1:]
+    kit = _select_kits(db, f"{_HAS_TAKEN_EFFECT} AND ({is_trusted})", person)[-1]
+    # Kits and people take their IDs from one sequence.
+    is_between = f"{_HAS_TAKEN_EFFECT} AND k.generation > ? AND k.generation < ?"
+    return [] if _select_kits(db, is_between, kit.generation, person) else [kit]
+
+
+def trusts_kit(db: Database, person: int, generation: int) -> bool:
+    """Return whether a person's new courses may use a kit without asking them."""
+    return generation in (FIRST_KIT, *(kit.generation for kit in get_trusted_kit(db, person)))
 
 
 @query
@@ -353,6 +368,21 @@ def _apply_kit_register(db: Database, command: KitRegister, ctx: CommandContext)
         _set_registered(db, kit, is_registered=True)
     _add_event(db, command, ctx.author, ctx)
     return RuleResult((kit,), Changes.PEOPLE)
+
+
+@rule(
+    KitConfirm,
+    930,
+    N_("{who} tried to confirm the recovery kit."),
+    N_("{who} confirmed the recovery kit."),
+)
+def _apply_kit_confirm(db: Database, command: KitConfirm, ctx: CommandContext) -> RuleResult:
+    require(role_of(db, ctx.author) is not Role.STUDENT, Outcome.NOT_STAFF)
+    require(command.generation == current_kit(db).generation, Outcome.KIT_STATE_CHANGED)
+    db.execute(
+        "INSERT OR REPLACE INTO school_kit_confirmations VALUES (?, ?)", (ctx.author, command.generation)
+    )
+    return RuleResult((command.generation,), Changes.COURSES | Changes.PEOPLE)
 
 
 @rule(

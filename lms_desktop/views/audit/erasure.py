@@ -20,7 +20,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, escape_mnemonics, hbox, label, named, vbox
-from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
 from lms_desktop.views.widgets.number_fields import SpinBox
 
 MAX_TESTS_LISTED = 3
@@ -238,6 +238,9 @@ class EraseEntryDialog(_EraseDialog):
         self._position = position
         self._session = context.session
         self._on_done = on_done
+        self._with_drafts = check_box(
+            "erase_entry.with_drafts", _("If it published an item, also erase that item's drafts")
+        )
         self.add(
             label(escape_mnemonics(description), wrap=True),
             label(
@@ -247,6 +250,7 @@ class EraseEntryDialog(_EraseDialog):
                 ),
                 wrap=True,
             ),
+            self._with_drafts,
             label(_(BACKUPS_NOTICE), "muted", wrap=True),
             self._reason_field,
             self._confirmation_field,
@@ -259,7 +263,13 @@ class EraseEntryDialog(_EraseDialog):
         return (self._position,)
 
     async def _erase(self) -> None:
-        self.report_result(await api.erase(self._session, entries=self.entries, reason=self.reason.text()))
+        is_committed = await api.erase(
+            self._session,
+            entries=self.entries,
+            reason=self.reason.text(),
+            with_drafts=self._with_drafts.isChecked(),
+        )
+        self.report_result(is_committed)
         self._on_done()
 
 

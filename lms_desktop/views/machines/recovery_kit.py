@@ -56,7 +56,7 @@ def build_kit_banner(page: Page, approval: KitApproval) -> Banner:
         "The school has a new recovery kit. {kit} Check this ID with whoever keeps the kit, then confirm "
         "that it may open {courses}."
     )
-    courses = summarize_names([course.title for course in approval.courses])
+    courses = summarize_names([course.title for course in approval.courses] or [_("your new courses")])
     text = text.format(kit=_describe(approval.kit, page.context), courses=courses)
     return Banner(text, "warning", button(_("Confirm kit"), "dashboard.confirm_kit", on_click=start))
 

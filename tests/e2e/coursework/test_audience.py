@@ -14,6 +14,7 @@ from lms_desktop.client.courses.audience import assign_to, load_audience, save_s
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -80,7 +81,15 @@ def test_scheduled_work_reaches_only_its_students_and_the_ledger_does_not_say_wh
         audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
         assert audience.assigned == {mia.person.number}
         await drafts.delete_draft(staff, draft=draft)
-        assert (await load_overrides(staff)).history == ()
+        for prefix in ("Draft", "Unpublished"):
+            items = await load_removed_items(staff, classroom.course)
+            restore = next(item.restore for item in items if item.text.startswith(prefix))
+            assert restore is not None
+            await restore()
+            (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+            audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
+            assert audience.assigned == {mia.person.number}
+            await drafts.delete_draft(staff, draft=draft)
 
     asyncio.run(scenario())
 

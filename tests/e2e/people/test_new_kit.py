@@ -100,6 +100,10 @@ async def test_a_lone_teacher_restores_last_years_grades_with_a_new_kit(
         await restore_latest(node, stick, key, "", username="")
         appointment = await prepare_appointment(node.link, recovery_key=key, name="Ines", username="ines2")
         ines = await appointment.publish(node.user_data)
+        with pytest.raises(InvalidInputError, match="Confirm it"):
+            await create_course(ines, Course("Club", "", ""))
+        await confirm_kit(ines)
+        await create_course(ines, Course("Club", "", ""))
         await hand_over.hand_over(ines, successors={last_year: ines.person.number}, recovery_key=key)
         assert await read_grades(ines, last_year) == grades
 
@@ -121,6 +125,8 @@ async def test_an_administrators_own_kit_opens_nothing_unconfirmed(classroom: Cl
     assert await set_up_courses(omar) == []
     (pending,) = await load_pending_copies(omar, next_year)
     assert "recovery kit" in pending.message
+    with pytest.raises(ClientError, match="not ready"):
+        await omar.decryptor.staff_recipient(next_year)
     await confirm_kit(omar)
     assert await set_up_courses(omar) == []
     assert not await load_pending_copies(omar)

@@ -209,7 +209,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
         *("AccessSet", "DeviceGrant", "PassphraseChange", "CourseRotateKey", "StudentKeyConfirm"),
-        *("KitReplace", "CourseConfirmKit"),
+        *("KitReplace", "KitConfirm", "CourseConfirmKit"),
         *("KitRegister", "KitSuspend", "AdministratorAppoint", "CourseRepairKeys"),
         *("YearFilesFree", "YearFilesAttach", "WaitCancel", "TermReopen", "DecisionUndo"),
         *("CohortSave", "CohortDelete", "CohortLink", "ClassTeachersClear"),

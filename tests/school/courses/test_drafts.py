@@ -23,6 +23,7 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRead
+from lms_desktop.school.courses.overrides import list_override_ids
 from lms_desktop.school.courses.sections import Section, SectionPublish, SectionRemove
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.messages.threads import ThreadCreate
@@ -267,7 +268,7 @@ def test_erasing_an_item_erases_the_drafts_that_led_to_it(classroom: Classroom, 
     world.accept(MACHINE_A if is_scheduled else classroom.instructor, publish)
     entries = list(range(world.index - 3, world.index + 1))
     world.accept(ADMIN, Purge((entries[1],), "Asked for"))
-    world.accept(ADMIN, Purge((entries[3],), "Asked for"))
+    world.accept(ADMIN, Purge((entries[3],), "Asked for", with_drafts=True))
     assert scheduled_erasures(world.db) == [entries[0], entries[2]]
     world.accept(MACHINE_A, Purge((entries[0], entries[2]), "Scheduled"))
     assert [row.draft for row in list_removed_drafts(world.db, classroom.course)] == [unrelated]
@@ -285,7 +286,7 @@ def test_a_false_source_is_not_erased_with_an_item(classroom: Classroom, target:
     draft = DraftReference(save_draft(classroom, source), NONCE, bytes(32))
     draft_index = world.index
     world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, draft))
-    world.accept(ADMIN, Purge((world.index,), "Asked for"))
+    world.accept(ADMIN, Purge((world.index,), "Asked for", with_drafts=True))
     assert scheduled_erasures(world.db) == [draft_index]
 
 
@@ -298,7 +299,7 @@ def test_a_false_source_does_not_lead_through_another_course(classroom: Classroo
     draft = DraftReference(save_draft(classroom, second), NONCE, bytes(32))
     draft_index = world.index
     world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, draft))
-    world.accept(ADMIN, Purge((world.index,), "Asked for"))
+    world.accept(ADMIN, Purge((world.index,), "Asked for", with_drafts=True))
     assert scheduled_erasures(world.db) == [draft_index]
 
 
@@ -320,3 +321,43 @@ def test_a_removed_section_can_be_restored(classroom: Classroom) -> None:
     )
     world.accept(classroom.instructor, SectionRemove(section))
     assert [row.item_type for row in list_unpublished_revisions(world.db, classroom.course)] == ["section"]
+
+
+def test_erasing_an_item_spares_its_drafts_unless_asked(classroom: Classroom) -> None:
+    world = classroom.world
+    genuine = DraftReference(save_draft(classroom), NONCE, bytes(32))
+    world.accept(classroom.instructor, AssignmentPublish(classroom.course, ESSAY, genuine))
+    world.accept(ADMIN, Purge((world.index,), "Posted by a thief"))
+    assert scheduled_erasures(world.db) == []
+
+
+@pytest.mark.parametrize("route", ["first draft", "unpublished item", "plan entry", "published plan entry"])
+def test_extensions_return_with_a_deleted_item(classroom: Classroom, route: str) -> None:
+    world = classroom.world
+    teacher = classroom.instructor
+    new_draft = DraftSave(classroom.course, None, fake_encrypted_item())
+
+    def extended() -> set[int]:
+        return {row.assignment for row in list_override_ids(world.db, teacher)}
+
+    first = world.accept(teacher, replace(new_draft, plan_id=77))
+    world.accept(teacher, make_override(first, classroom.ann))
+    world.accept(teacher, replace(new_draft, restores=first))
+    reference = DraftReference(first, NONCE, bytes(32))
+    item = world.accept(teacher, AssignmentPublish(classroom.course, ESSAY, reference))
+    world.accept(teacher, replace(new_draft, restores=first))
+    assert extended() == {item}
+
+    last = world.accept(teacher, replace(new_draft, replaces=item, plan_id=78))
+    world.accept(teacher, DraftDelete(last))
+    world.accept(teacher, replace(new_draft, course=world.add_course(teacher), restores=last))
+    assert extended() == {last}
+    world.accept(teacher, make_override(last, classroom.ann))  # Reissued, as after an erasure.
+    commands = {
+        "first draft": replace(new_draft, restores=first),
+        "unpublished item": replace(new_draft, restores=item),
+        "plan entry": replace(new_draft, plan_id=77),
+        "published plan entry": AssignmentPublish(classroom.course, ESSAY, plan_id=77),
+    }
+    restored = world.accept(teacher, commands[route])
+    assert extended() == {restored}

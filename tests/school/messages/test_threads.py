@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import limits
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, CourseSetStaff, CourseUnenrol
 from lms_desktop.school.messages import threads
 from lms_desktop.school.messages.threads import (
@@ -18,6 +19,7 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.schema import CommandError
+from tests.school.tombstones import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, make_generation
 
 CONTENT = fake_encrypted_item(student=1)
@@ -418,3 +420,21 @@ def test_unanswered_counts_are_per_course_oldest_first(classroom: Classroom) -> 
         ADMIN, CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=2))
     )
     assert [row.course for row in threads.list_unanswered_counts(world.db, classroom.instructor)] == [art]
+
+
+def test_a_withdrawn_class_answer_can_be_restored_until_it_is_erased(classroom: Classroom) -> None:
+    world = classroom.world
+    question = world.add_thread(classroom.ann, classroom.course)
+    answer = _answer(classroom, question)
+    position = world.index
+    published = threads.list_class_answers(world.db, classroom.course, classroom.bo)
+    world.accept(classroom.instructor, ClassAnswerWithdraw(answer))
+    assert [row.answer for row in threads.list_withdrawn_answers(world.db, classroom.course)] == [answer]
+    world.accept(classroom.instructor, ClassAnswerWithdraw(answer, withdrawn=False))
+    assert threads.list_class_answers(world.db, classroom.course, classroom.bo) == published
+    assert _state(classroom, question)[0] == ThreadState.ANSWERED
+
+    world.accept(classroom.instructor, ClassAnswerWithdraw(answer))
+    world.accept(ADMIN, Purge((position,), "Asked for"))
+    assert threads.list_withdrawn_answers(world.db, classroom.course) == []
+    assert replay_with_tombstones(world, [position]).tables() == world.tables()

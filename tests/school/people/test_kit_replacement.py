@@ -27,6 +27,7 @@ from lms_desktop.school.people.people import (
 )
 from lms_desktop.school.people.recovery_kit import (
     FIRST_KIT,
+    KitConfirm,
     KitReplace,
     KitStatus,
     KitSuspend,
@@ -37,6 +38,7 @@ from lms_desktop.school.people.recovery_kit import (
     list_kits,
     registered_kit,
 )
+from lms_desktop.school.rollover.provisioning import CourseProvision
 from lms_desktop.school.waits import WaitCancel, list_waits
 from lms_desktop.school.year_archives import YearFilesFree
 from lms_desktop.trust.keyring import RecoveryKey
@@ -226,7 +228,11 @@ def test_only_a_holders_confirmation_gives_a_course_to_a_new_kit(classroom: Clas
     assert get_trusted_kit(world.db, teacher)[0].generation == FIRST_KIT
     world.accept(teacher, confirmation)
     assert not list_courses_awaiting_kit(world.db, teacher)
-    for person in (teacher, ADMIN, world.add_person("newcomer", Role.INSTRUCTOR)):
+    newcomer = world.add_person("newcomer", Role.INSTRUCTOR)
+    assert not get_trusted_kit(world.db, newcomer)
+    assert world.reject(newcomer, KitConfirm(FIRST_KIT)) is Outcome.KIT_STATE_CHANGED
+    world.accept(newcomer, KitConfirm(kit))
+    for person in (ADMIN, newcomer):
         assert get_trusted_kit(world.db, person)[0].generation == kit
     repair = CourseRepairKeys(course, make_generation(ADMIN, number=3, parent_generation=kit))
     assert world.reject(ADMIN, world.sign_repair(repair)) is Outcome.BAD_KEY_PROOF
@@ -253,3 +259,18 @@ def test_an_administrator_cannot_make_a_forged_key_good_with_her_own_kit(classro
     world.accept(ADMIN, world.sign_repair(repair))
     world.accept(ADMIN, CourseSetStaff(course, make_generation(ADMIN, number=5)))
     world.accept(ADMIN, CourseConfirmKit(course, make_generation(ADMIN, number=6, parent_generation=kit)))
+
+
+@pytest.mark.parametrize("kind", [CourseRotateKey, CourseSetStaff])
+def test_a_provisioned_course_is_unusable_until_its_teacher_confirms_the_kit(
+    world: World, kind: type[CourseSetStaff]
+) -> None:
+    teacher = world.add_person("teacher", Role.INSTRUCTOR)
+    kit = print_kit(world, SECOND)
+    world.pass_wait()
+    first = make_generation(teacher, parent_generation=kit)
+    course = world.accept(ADMIN, CourseProvision(Course("Art", "", ""), first, 0))
+    rotation = kind(course, make_generation(teacher, number=2, parent_generation=kit))
+    assert world.reject(teacher, rotation) is Outcome.UNCONFIRMED_KIT
+    world.accept(teacher, KitConfirm(kit))
+    world.accept(teacher, rotation)

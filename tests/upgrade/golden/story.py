@@ -114,7 +114,7 @@ from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.machines.lifecycle import KitRecovery, RulesUpgrade, SchoolEdit, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
-from lms_desktop.school.people.recovery_kit import get_kit
+from lms_desktop.school.people.recovery_kit import FIRST_KIT, KitConfirm, get_kit
 from lms_desktop.school.people.roster_checks import RosterCheck, list_unchecked_erasures
 from lms_desktop.school.quizzes.bank import QuizDraft, RevealedQuestions
 from lms_desktop.school.report_cards.card_style import CardScale, CardStyle
@@ -709,6 +709,7 @@ class Story:
         await hand_over(self.admin, successors={choir: nia.person.number}, recovery_key=key)
         newest = await load_newest_keys(nia, choir)
         change = await build_staff_change(nia, choir, newest, await nia.query(list_staff_access, choir))
+        await nia.send(KitConfirm(FIRST_KIT), label="")
         await nia.send(CourseConfirmKit(choir, change.generation), label="")
         await recovery_kit.replace_kit(nia, await recovery_kit.prepare_new_kit(nia))
         await change_passphrase(nia, appointment.passphrase)
