@@ -10,9 +10,9 @@ from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.report_cards.figures import term_to_report
 from lms_desktop.client.report_cards.issuing import load_term_sheet
-from lms_desktop.client.report_cards.wording import format_code
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.report_cards.seals import format_code
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.views.cohorts.class_teachers import ClassTeachersDialog, RecordsKeeperDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog

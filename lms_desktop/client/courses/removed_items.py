@@ -9,6 +9,7 @@ from lms_desktop.client.batch import commit
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.copier import Copier
 from lms_desktop.client.courses.record_history import RecordHistory
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.records import load_copyable_records
 from lms_desktop.client.session import Session, WriteResult
@@ -24,7 +25,7 @@ from lms_desktop.school.messages.threads import ClassAnswerWithdraw, list_withdr
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import record_label
-from lms_desktop.school.report_cards.seals import CardWithdraw, list_seals
+from lms_desktop.school.report_cards.seals import CardWithdraw, format_code, list_seals
 from lms_desktop.wire import InvalidDataError, decode
 
 _CONTENT_TYPES: dict[str, type[drafts.Content]] = {
@@ -125,10 +126,12 @@ async def _load_records(session: Session, course_id: int) -> list[RemovedItem]:
 
 async def _load_cards(session: Session, course_id: int) -> list[RemovedItem]:
     items = []
+    terms = {term.id: term.full_name for term in await load_terms(session)}
     for seal in await session.query(list_seals, course_id):
         if seal.withdrawal:
             (student,) = await session.query(get_person_keys, seal.student)
-            text = " · ".join((_("Report card"), student.name, str(seal.code)))
+            parts = (_("Report card"), student.name, terms.get(seal.term), format_code(seal.code))
+            text = " · ".join(filter(None, parts))
             reinstate = partial(
                 session.send, CardWithdraw(course_id, seal.code, None), label=_("Report card")
             )

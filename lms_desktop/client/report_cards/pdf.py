@@ -19,7 +19,6 @@ from lms_desktop.client.report_cards.wording import (
     describe_results,
     describe_scale,
     format_class_attendance,
-    format_code,
     format_coefficients,
     format_mark,
     format_position,
@@ -30,6 +29,7 @@ from lms_desktop.client.report_cards.wording import (
 from lms_desktop.i18n import _, format_formal_date, is_right_to_left, override_language, pgettext
 from lms_desktop.school.report_cards.card_style import CardScale
 from lms_desktop.school.report_cards.cards import CardMark, CardSubject, CardTable, CardText
+from lms_desktop.school.report_cards.seals import format_code
 from lms_desktop.text.bidi import is_paragraph_rtl
 
 SIZE_STEP = 16_384

@@ -26,7 +26,6 @@ from lms_desktop.client.report_cards.wording import (
     describe_results,
     describe_scale,
     format_class_attendance,
-    format_code,
     format_coefficients,
     format_mark,
     format_position,
@@ -38,7 +37,7 @@ from lms_desktop.locales import printout_language
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.report_cards.cards import CardMark, ReportCard, list_withdrawn_corrections
-from lms_desktop.school.report_cards.seals import list_current_seals
+from lms_desktop.school.report_cards.seals import format_code, list_current_seals
 from lms_desktop.school.report_cards.term_reports import list_reported_terms
 
 _SMALL = "margin-top: 2px; font-size: 8.5pt"

@@ -26,7 +26,7 @@ from lms_desktop.school.report_cards.cards import (
     ClassDays,
     ReportCard,
 )
-from lms_desktop.school.report_cards.seals import CODE_DIGITS
+from lms_desktop.school.report_cards.seals import format_code
 from lms_desktop.school.report_cards.term_reports import (
     DEFAULT_COEFFICIENT,
     AttendanceCounts,
@@ -255,11 +255,6 @@ def format_class_attendance(text: CardText) -> str:
         return attendance
     dates = ", ".join(map(format_term_dates, text.days_in_class))
     return _("{attendance} (in this class only: {dates})").format(attendance=attendance, dates=dates)
-
-
-def format_code(code: int) -> str:
-    """Format a card's code in groups of four digits."""
-    return "-".join(str(code)[start : start + 4] for start in range(0, CODE_DIGITS, 4))
 
 
 def format_signing(name: str, time: int, zone: str) -> str:

@@ -117,6 +117,11 @@ CREATE INDEX IF NOT EXISTS school_cards_course ON school_cards (course);
 """)
 
 
+def format_code(code: int) -> str:
+    """Format a card's code in groups of four digits."""
+    return "-".join(str(code)[start : start + 4] for start in range(0, CODE_DIGITS, 4))
+
+
 class SealRow(Row):
     """The public facts about a card, whose record is ``item``.
 

@@ -28,11 +28,11 @@ from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards.class_cards import CardState, load_card_sheet
 from lms_desktop.client.report_cards.transcripts import list_sheets_to_sign, load_transcript
-from lms_desktop.client.report_cards.wording import format_code
 from lms_desktop.i18n import format_formal_date
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
+from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, add_instructor, play

@@ -15,7 +15,7 @@ from lms_desktop.client.report_cards.transcripts import list_sheets_to_sign, loa
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.report_cards.cards import ReportCard
-from lms_desktop.school.report_cards.seals import Seal, WithdrawalReason
+from lms_desktop.school.report_cards.seals import Seal, WithdrawalReason, format_code
 from lms_desktop.school.report_cards.term_reports import ReportedTotal, TermCorrection, TermFigures
 from tests.e2e.lab import Classroom
 from tests.e2e.report_cards.year import Year, start_year
@@ -112,6 +112,7 @@ async def test_an_unreadable_card_is_withdrawn_and_the_real_one_reinstated(class
     await withdraw(year)
     assert await year.verdict(file) is CardVerdict.WITHDRAWN
     _false, real = await load_removed_items(year.tom, year.group)
+    assert real.text.endswith(f"{year.term.full_name} · {format_code(card.code)}")
     assert real.restore
     await commit(year.tom, await real.restore())
     assert await year.verdict(file) is CardVerdict.GENUINE

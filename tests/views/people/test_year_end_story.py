@@ -27,7 +27,6 @@ from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.gradebook.editing import release_manual_grades
 from lms_desktop.client.gradebook.settings import parse_scale
 from lms_desktop.client.people.people import NewPerson, add_person, list_accounts, set_active
-from lms_desktop.client.report_cards.wording import format_code
 from lms_desktop.client.rollover.course_setup import load_pending_copies
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
@@ -35,6 +34,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DAY, from_local
 from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.gradebook import add_column, paste, release, set_scheme
