@@ -14,10 +14,9 @@ from lms_desktop.cli.repair import rehearse
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.machines.backup_trial import TrialReport
-from lms_desktop.client.machines.repair_summary import RepairSummary
-from lms_desktop.client.people.recovery_kit import parse_recovery_key
+from lms_desktop.client.machines.repair_summary import ADMINISTRATOR_WARNING, RepairSummary
+from lms_desktop.client.people.recovery_kit import parse_recovery_key, use_kit_hint
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.trust.keyring import RecoveryKey
 
 LOG_SPACE_FACTOR: Final = 5
 """An allowance for the pooled log, the replayed log, its tables and their write-ahead log."""
@@ -38,7 +37,7 @@ def run_trial(
     if kit.encryption.public not in index.header.kits:
         raise InvalidInputError(
             _("This recovery key does not open this backup."),
-            hint=_("Use the recovery kit for {school}.").format(school=index.header.school),
+            hint=use_kit_hint(*index.header.kits),
         )
     try:
         with tempfile.TemporaryDirectory(prefix="lms-backup-test-", dir=parent) as folder:
@@ -52,7 +51,7 @@ def run_trial(
             _("The test could not use its temporary folder ({reason})").format(reason=error.strerror),
             hint=_("Free up disk space, or test the backup on another computer."),
         ) from error
-    return _report(summary, index.header, kit)
+    return _report(summary, index.header)
 
 
 def _require_space(folder: Path, index: BackupIndex) -> None:
@@ -67,7 +66,7 @@ def _require_space(folder: Path, index: BackupIndex) -> None:
         )
 
 
-def _report(summary: RepairSummary, header: BackupHeader, kit: RecoveryKey) -> TrialReport:
+def _report(summary: RepairSummary, header: BackupHeader) -> TrialReport:
     plan = summary.plan
     text = _(
         "This backup restores {school} up to {when}. Submissions: {submissions}. Changes waiting to sync: "
@@ -78,7 +77,7 @@ def _report(summary: RepairSummary, header: BackupHeader, kit: RecoveryKey) -> T
         submissions=format_integer(plan.history.submissions),
         waiting=format_integer(header.counts.waiting),
     )
-    if plan.kit is None or plan.kit[1] != kit.signing.public:
-        text += " " + _("A repair with this kit also needs an administrator's passphrase.")
+    if summary.needs_administrator:
+        text += " " + _(ADMINISTRATOR_WARNING)
     missing = [_("Missing: {name}").format(name=name) for name in summary.missing_files]
     return TrialReport(text, (*summary.warnings, *missing))

@@ -23,7 +23,7 @@ from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.link import Link
 from lms_desktop.client.machines.repair_summary import DAMAGED_STATE_WARNING, RepairSummary
-from lms_desktop.client.people.recovery_kit import parse_recovery_key, use_kit_hint
+from lms_desktop.client.people.recovery_kit import parse_recovery_key
 from lms_desktop.client.session import encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol import repair as steps
@@ -35,6 +35,7 @@ from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.school.people.people import PersonKeysRow, Role
 from lms_desktop.system.drives import list_removable_drives
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, entry_head
+from lms_desktop.trust.keyring import kit_id
 from lms_desktop.trust.primitives import HASH_BYTES, SigningKey, random_bytes
 from lms_desktop.trust.statements import repair_approval_statement, repair_grant_statement
 from lms_desktop.wire import WireError, decode, encode
@@ -145,8 +146,8 @@ class Repair:
                 elif self._kit is None:
                     self._warn(source, _("The backups were not used, because they need the recovery key."))
                 elif self._kit.encryption.public not in header.kits:
-                    self._warn(source, _("Some backups need the key of a different school or recovery kit."))
-                    self._warn(source, use_kit_hint(*header.kits))
+                    text = _("Backups for a different school or recovery kit were not used (Kit ID {id}).")
+                    self._warn(source, text.format(id=" / ".join(map(kit_id, header.kits))))
                 else:
                     backups[listing.path] = header
         newest_first = sorted(backups.items(), key=lambda item: (-item[1].index, -item[1].created))
@@ -210,7 +211,11 @@ class Repair:
             await self._add_files()
         missing = await self._send(steps.ListMissingFiles(self._token))
         return RepairSummary(
-            plan, tuple(map(str, missing)), tuple(dict.fromkeys([*self._warnings, *warnings]))
+            plan,
+            tuple(map(str, missing)),
+            tuple(dict.fromkeys([*self._warnings, *warnings])),
+            newest_backup_ms=max((header.created for header in self._backups.values()), default=None),
+            needs_administrator=self._signer is None,
         )
 
     def _compare_state(self, plan: RepairPlan) -> list[str]:

@@ -22,6 +22,7 @@ DAMAGED_STATE_WARNING: Final = N_(
 MISSING_FILES_WARNING: Final = N_(
     "These files were not found. If a computer or drive that has them turns up, repair again to add them."
 )
+ADMINISTRATOR_WARNING: Final = N_("A repair with this kit also needs an administrator's passphrase.")
 ABSENT_WARNING: Final = N_(
     "These storage computers did not answer. If they are only switched off, turn them on and search again, "
     "because they may have newer work."
@@ -48,6 +49,8 @@ class RepairSummary:
     plan: RepairPlan
     missing_files: tuple[str, ...]
     warnings: tuple[str, ...]
+    newest_backup_ms: int | None = None
+    needs_administrator: bool = False
 
     @property
     def absent(self) -> list[OtherMachine]:
@@ -76,6 +79,13 @@ class RepairSummary:
             lines = [
                 _("The school is working, so its records stay as they are. Only missing files are added.")
             ]
+        if self.needs_administrator:
+            lines.insert(0, _(ADMINISTRATOR_WARNING))
+        if self.newest_backup_ms is None:
+            lines.append(_("No backup was used."))
+        else:
+            when = format_datetime(self.newest_backup_ms, plan.history.zone, now_ms())
+            lines.append(_("Newest backup found: {when}.").format(when=when))
         if not plan.stores_files:
             lines.append(_("To add missing files from a drive, repair the school on a storage computer."))
         elif not self.missing_files:

@@ -35,12 +35,18 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.schema import ERASED_HASH, derive_record_id
-from lms_desktop.school.submissions.submissions import Submission, list_student_submissions
+from lms_desktop.school.submissions.submissions import (
+    Submission,
+    list_student_submissions,
+    list_ungraded_submissions,
+)
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.wire import InvalidDataError, Record, decode
 
+MAX_CHECKED_SUBMISSIONS: Final = 500
+"""How many ungraded submissions are checked for lost files. Each check may ask every storage node."""
 _DISCARDED_PREFIX: Final = "discarded-work/"
 
 
@@ -248,16 +254,27 @@ class UnsentWork:
         item.open_files = open_files
 
     async def _missing_files(self) -> AsyncIterator[UnsentItem]:
-        """Yield the current submissions that were restored without their files."""
+        """Yield the submissions that were restored without their files: one's own, or those to grade."""
         session = self._session
         epoch = (await session.query(list_epochs))[-1]
         if epoch.epoch == 1:
             return
-        why = _(
-            "Your submission is recorded, but its files were lost. Keep your own copy and tell your "
-            "instructor. To send the same files again, unsubmit it first."
-        )
-        rows = await session.query(list_student_submissions, session.person.number, (), scope=CURRENT_COURSES)
+        if session.person.role is Role.STUDENT:
+            why = _(
+                "Your submission is recorded, but its files were lost. Keep your own copy and tell your "
+                "instructor. To send the same files again, unsubmit it first."
+            )
+            rows = await session.query(
+                list_student_submissions, session.person.number, (), scope=CURRENT_COURSES
+            )
+        else:
+            why = _(
+                "This submission is recorded, but its files were lost. Ask the student for a copy, or return "
+                "it for resubmission."
+            )
+            rows = await session.query(
+                list_ungraded_submissions, session.person.number, epoch.position, MAX_CHECKED_SUBMISSIONS
+            )
         for row in rows:
             counts = row.is_current and row.withdrawn is None and row.manifest != ERASED_HASH
             if not counts or row.position > epoch.position:
@@ -266,9 +283,11 @@ class UnsentWork:
             if blob not in self._is_blob_lost:
                 self._is_blob_lost[blob] = await session.link.call(IsBlobLost(row.manifest))
             if self._is_blob_lost[blob]:
-                yield UnsentItem(
-                    row.submission, self._name, row.title, row.timestamp, _("Files missing"), why
-                )
+                name = self._name
+                if row.student != session.person.number:
+                    (student,) = await session.query(get_person_keys, row.student)
+                    name = student.name
+                yield UnsentItem(row.submission, name, row.title, row.timestamp, _("Files missing"), why)
 
     async def _rejections(self) -> AsyncIterator[UnsentItem]:
         session = self._session

@@ -11,7 +11,7 @@ from lms_desktop.school.courses.assignments import (
     require_active_assignment,
     require_assignment_staff,
 )
-from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.courses.courses import is_enrolled, teaches_student_sql
 from lms_desktop.school.courses.overrides import (
     ACCOMMODATIONS_CTE,
     Accommodations,
@@ -705,6 +705,21 @@ def list_student_submissions(
         CROSS JOIN school_submissions v ON v.assignment = b.assignment AND v.student = ?
         WHERE b.course IN {scope.enrolments_sql(student)}) AND {ADMITTED_SQL} ORDER BY s.position DESC"""
     return _select_submissions(db, accommodations, where, student)
+
+
+@query
+def list_ungraded_submissions(db: Database, person: int, position: int, limit: int) -> list[SubmissionRow]:
+    """Return the current versions up to log index `position` that `person` has yet to grade, newest first."""
+    where = f"""s.submission IN (
+        SELECT v.submission FROM school_staff f
+        CROSS JOIN school_courses o ON o.course = f.course AND NOT o.archived
+        CROSS JOIN school_assignments b ON b.course = f.course AND NOT b.archived
+        CROSS JOIN school_submissions v ON v.assignment = b.assignment
+        WHERE f.person = ? AND v.position <= ? AND {teaches_student_sql("v.student")} AND NOT EXISTS (
+            SELECT 1 FROM school_grades g
+            WHERE g.assignment = v.assignment AND g.student = v.student AND g.submission = v.submission))
+        AND t.submission IS s.submission ORDER BY s.position DESC LIMIT ?"""
+    return _select_submissions(db, (), where, person, position, limit)
 
 
 def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from PySide6.QtWidgets import QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
 
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.machines.backup_trial import TrialReport, try_backup
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
@@ -44,6 +44,7 @@ class BackupTrialDialog(Dialog):
         if self._trial is None:
             self.submit_button.setEnabled(False)
             self._problems.hide()
+            self._key.setEchoMode(QLineEdit.EchoMode.Password)  # Its owner may walk away now.
             self._show_step(_("Reading the backups ..."))
             self._trial = self._context.run_in_background(self._run_trial(self._key.text()))
 
@@ -51,6 +52,8 @@ class BackupTrialDialog(Dialog):
         """Say how a test ended."""
         self.submit_button.setEnabled(True)
         relabel(self.cancel_button, _("Close"), _("Close"))
+        if isinstance(outcome, InvalidInputError):  # A typo, which is reported at once.
+            self._key.setEchoMode(QLineEdit.EchoMode.Normal)
         if isinstance(outcome, ClientError):
             self._result.set_message(f"{outcome.message} {outcome.hint}".strip(), "danger")
             return

@@ -81,10 +81,14 @@ class RepairDialog(Dialog):
             "Turn on all the school's computers that are left, and plug in every backup drive. Nothing "
             "changes until you confirm the summary."
         )
+        administrator_hint = _(
+            "A kit that was suspended or still in its waiting period also needs an administrator. Without "
+            "the kit, an administrator can repair from the computers alone."
+        )
         layout = vbox(
             label(instructions, wrap=True),
             form_field(_("&Recovery key"), self.key, _("Printed on the recovery kit. Backups need it.")),
-            label(_("Without the kit, an administrator can repair from the computers alone."), wrap=True),
+            label(administrator_hint, wrap=True),
             hbox(
                 form_field(_("Administrator &username"), self.username),
                 form_field(_("Administrator &passphrase"), self.passphrase),
@@ -236,7 +240,7 @@ class RepairDialog(Dialog):
         await self._repair.finish(self._link, summary.plan, lost)
         hint = _("If no administrator can sign in, choose “First time here?”, then use the recovery kit.")
         message = _("{school} has been repaired.").format(school=summary.plan.school)
-        self.messages.success(message, hint="" if self.username.text() else hint)
+        self.messages.success(message, hint="" if self.username.text() else hint, expires=False)
         self.accept()
 
     def _abandon(self) -> None:

@@ -86,7 +86,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS, request_help
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
+from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
@@ -640,7 +640,7 @@ class Shell(QWidget):
     async def _warn_of_lost_work(self) -> None:
         was_restored = len(await self.session.query(list_epochs)) > 1
         if was_restored and (warning := await self._unsent_work.load_warning()):
-            self.messages.warning(warning)
+            self.messages.warning(warning, action=ToastAction(_("Review"), self.show_unsent_work))
 
     async def _recover_lost_submissions(self) -> None:
         for warning in await self._lost_work.run():

@@ -28,6 +28,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, OutboxItem
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import outcome_message
 from lms_desktop.school.years import CourseScope
 from lms_desktop.views.screen.page import PageContext
@@ -108,13 +109,16 @@ async def list_pending_items(session: Session) -> tuple[PendingItem, ...]:
 async def min_replica_count(session: Session) -> int:
     """Return the lowest replica count among writes that the cluster is too small to make durable.
 
-    Returns 0 if the user has no such writes.
+    Former storage nodes do not count. Returns 0 if the user has no such writes.
     """
     items = [item for item in await session.outbox() if item.finished and item.state is ItemState.ACCEPTED]
     if not items:
         return 0
     own_copy = 0 if (await session.status()).guest else 1  # a guest computer is wiped at each boot
-    return min(len(item.holders) for item in items) + own_copy
+    storage_nodes = {
+        row.machine for row in await session.query(list_machines) if row.active and row.storage_node
+    }
+    return min(len(storage_nodes.intersection(item.holders)) for item in items) + own_copy
 
 
 def stored_text(copies: int) -> str:

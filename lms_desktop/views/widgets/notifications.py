@@ -57,6 +57,7 @@ class Notification:
     at: datetime | None = None
     source: str = ""  # identifies the task that failed
     disconnected: bool = False
+    expires: bool = True  # False for the result of a long task, whose user may have walked away
 
     @property
     def is_persistent(self) -> bool:
@@ -107,13 +108,15 @@ class Notifier(QObject):
         """Show an informational toast."""
         self._post(Notification(text, "accent", action=action))
 
-    def success(self, text: str, *, hint: str = "", action: ToastAction | None = None) -> None:
+    def success(
+        self, text: str, *, hint: str = "", action: ToastAction | None = None, expires: bool = True
+    ) -> None:
         """Show a success toast."""
-        self._post(Notification(text, "success", hint, action=action))
+        self._post(Notification(text, "success", hint, action=action, expires=expires))
 
-    def warning(self, text: str, *, hint: str = "") -> None:
+    def warning(self, text: str, *, hint: str = "", action: ToastAction | None = None) -> None:
         """Show a warning toast."""
-        self._post(Notification(text, "warning", hint))
+        self._post(Notification(text, "warning", hint, action=action))
 
     def error(self, error: BaseException, source: str = "") -> None:
         """Show a persistent error toast, and log unexpected errors. `resolved(source)` dismisses it."""
@@ -163,7 +166,7 @@ class Toast(StatusMessage):
         self._is_covered = not is_on_top
         if not is_on_top and not self.message.action:
             self._timer.stop()
-        elif not self.message.is_persistent and not self._timer.isActive():
+        elif self.message.expires and not self.message.is_persistent and not self._timer.isActive():
             self._timer.start()
 
     def _run_action(self) -> None:

@@ -38,6 +38,7 @@ def test_trial_passes_a_good_stick_and_names_a_lost_file(
         ines.press("stick_backup.test", settle=False)
         ines.type("backup_trial.key", key)
         ines.press("backup_trial.ok", settle=False)
+        assert ines.find("backup_trial.key").displayText() != key
         ines.wait_for_text("All files were found")
 
         last_part(stick, PartKind.CHUNK).unlink()

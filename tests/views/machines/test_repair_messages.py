@@ -1,0 +1,87 @@
+"""What people are told during and after a repair."""
+
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+from PySide6.QtCore import QTimer
+
+from lms_desktop.backup.format import PartKind
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.views.submissions.sync_status import min_replica_count
+from tests.e2e.lab import create_classroom, submit_file
+from tests.support.backups import last_part
+from tests.support.drills import back_up_folder
+from tests.support.drives import show_as_removable
+from tests.support.kits import print_kit
+from tests.views import repair
+from tests.views.actor import Actor
+from tests.views.runner import Runner
+
+
+def test_copies_on_former_storage_computers_are_not_counted(run: Runner) -> None:
+    session = AsyncMock()
+    session.outbox.return_value = [
+        SimpleNamespace(finished=True, state=ItemState.ACCEPTED, holders=(1, 2, 3))
+    ]
+    session.status.return_value = SimpleNamespace(guest=False)
+    session.query.return_value = [
+        SimpleNamespace(machine=1, active=True, storage_node=True),
+        SimpleNamespace(machine=2, active=False, storage_node=True),
+        SimpleNamespace(machine=3, active=True, storage_node=False),
+    ]
+    assert run(min_replica_count(session)) == 2
+
+
+def test_repair_with_a_waiting_kit_says_what_it_needs_and_whose_files_were_lost(
+    run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(DemoSchool(tmp_path / "lab", ("A",))) as school:
+        classroom = run(create_classroom(school), timeout_s=120)
+        (old,) = school.nodes
+        stick = tmp_path / "stick"
+        back_up_folder(old.data, stick, run(classroom.admin.now_ms()))
+        work = tmp_path / "work.txt"
+        work.write_text("An essay")
+        run(submit_file(classroom.students[0], classroom.assignment, work), timeout_s=60)
+        key = run(print_kit(classroom.admin), timeout_s=60)
+        now_ms = run(classroom.admin.now_ms())
+        old.stop()
+        back_up_folder(old.data, stick, now_ms)
+        last_part(stick, PartKind.CHUNK).unlink()
+        show_as_removable(monkeypatch, stick)
+        (new,) = create_demo_nodes(school.folder, ("N",))
+        school.nodes = (old, new)
+        run(new.restart(), timeout_s=60)
+
+        with closing(Actor(school, run, "N")) as teacher:
+            teacher.press("welcome.repair", settle=False)
+            teacher.type("repair.key", key)
+            dialog = teacher.dialog("repair")
+            repair.search(teacher)
+            summary = teacher.visible_text(dialog)
+            assert "also needs an administrator's passphrase" in summary
+            assert "Newest backup found" in summary
+            assert "were not used (Kit ID" in summary
+
+            teacher.press("repair.back", settle=False)
+            teacher.type("repair.username", "ines")
+            teacher.type("repair.passphrase", classroom.passphrase("ines"))
+            repair.search(teacher)
+            assert "also needs" not in teacher.visible_text(dialog)
+            (lost,) = dialog.lost.values()
+            teacher.press(lost.objectName(), settle=False)
+            repair.confirm(teacher)
+            toast = teacher.window.toasts.open_toasts()[-1]
+            assert not any(timer.isActive() for timer in toast.findChildren(QTimer))
+
+            teacher.sign_in("omar")
+            teacher.wait_for_text("Work was lost")
+            teacher.press("toast.action", settle=False)
+            table = teacher.find("unsent_work.list")
+            teacher.wait_until(lambda: table.rows.rows)
+            assert [(item.who, item.status) for item in table.rows.rows] == [("Mia Larsen", "Files missing")]
