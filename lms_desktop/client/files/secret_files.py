@@ -7,7 +7,6 @@ one unasked, because the file may be the only copy.
 A file is recognised by its path and its hash, so another file that later takes its name is left alone.
 """
 
-import contextlib
 import hashlib
 import logging
 import os
@@ -100,10 +99,9 @@ def delete_secret_file(file: SecretFile) -> None:
 
 def _remove_empty_folders(file: SecretFile) -> None:
     """Remove the file's empty parents inside its export, because they are often named after students."""
-    with contextlib.suppress(OSError):  # A folder that is not empty stays.
-        for parent in file.path.parents:
-            if file.listed_path in parent.parents:
-                parent.rmdir()
+    for parent in file.path.parents:
+        if file.listed_path in parent.parents:
+            filesystem.remove_empty_folder(parent)
 
 
 def _describe(path: Path, folder: Path | None) -> list[SecretFile]:

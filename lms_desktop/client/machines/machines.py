@@ -209,7 +209,7 @@ def format_storage_warning(machines: Sequence[MachineInfo], low: Collection[int]
             "Storage is almost full on {names}. Free up disk space or raise the storage quota, "
             "or new submissions may fail. A finished year's files can be archived on the Computers page."
         ): names(Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL, also=low),
-        _("Some files are missing or damaged on {names}. Run lms-desktop doctor there."): names(
+        _("Some files are missing or damaged on {names}. Use “Repair the school” there."): names(
             Alarm.BLOBS_MISSING, Alarm.BLOB_STORE_DAMAGED, Alarm.BACKUP_DAMAGED
         ),
     }
