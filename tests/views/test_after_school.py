@@ -13,9 +13,9 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.support.polling import eventually
 from tests.views.actor import Actor
-from tests.views.course_page import add_item, edit_item, row_of
+from tests.views.course_page import add_item, edit_item, row_of, trigger_menu_item
 from tests.views.coursework.pages import open_new, switch_to
-from tests.views.plan_page import omar, visit
+from tests.views.plan_page import fill, omar, visit
 
 __all__ = ["omar"]
 
@@ -93,3 +93,17 @@ def test_the_class_takes_what_its_teacher_prepared_alone(
     rows = omar.run(load_grading_list(session, assignment=quiz_id)).rows
     points = {row.name: row.saved_grade.points for row in rows if row.saved_grade}
     assert points == {STUDENTS[0].name: 100, STUDENTS[1].name: 0}
+
+
+def test_a_plan_action_says_whether_it_waits(cluster: None, omar: Actor) -> None:
+    def archive(title: str) -> str:
+        trigger_menu_item(omar, f"{row_of(omar, title).name}.more", "Archive")
+        omar.settle()
+        return omar.window.messages.history[-1].text
+
+    fill(omar, "Rain Snow")
+    assert archive("Rain") == "“Rain” archived"
+    for node in omar.school.nodes[1:]:
+        omar.run(omar.school.kill(node))
+    omar.wait_until(omar.window.shell.status_banner.text)
+    assert archive("Snow") == "Waiting to sync: “Snow” archived"

@@ -35,6 +35,7 @@ from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.attendance.routes import lesson_route, lesson_title
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import open_student, student_link
 from lms_desktop.views.widgets.common import EmptyState, button, hbox, vbox, wrap_layout
@@ -226,7 +227,7 @@ class AttendancePage(Page):
         sent = await marking.delete_lesson(self.session, course=self._course.course, lesson=lesson)
         undo = ToastAction(_("Undo"), partial(self._start_undo, lesson.key, sent.record_id))
         text = _("The lesson of {lesson} was deleted.").format(lesson=lesson_title(lesson.key))
-        self.messages.success(text, action=undo)
+        await notify_done(self.session, self.messages, text, action=undo)
         if isValid(self):
             self.refresh()
 

@@ -25,6 +25,7 @@ from lms_desktop.views.courses.form_dialog import notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.widgets.common import (
@@ -336,7 +337,9 @@ class CourseAnnouncementsPage(Page):
 
     async def _publish(self, draft: Draft[Announcement]) -> None:
         await publish(self.session, course=self._course, content=draft.content, draft=draft)
-        self.messages.success(_("“{title}” published").format(title=draft.content.title))
+        await notify_done(
+            self.session, self.messages, _("“{title}” published").format(title=draft.content.title)
+        )
 
     async def _delete(self, draft: Draft[Announcement]) -> None:
         await delete_draft(self.session, draft=draft)
@@ -347,7 +350,9 @@ class CourseAnnouncementsPage(Page):
             content=draft.content,
             publish_at=draft.row.scheduled_at,
         )
-        self.messages.success(
+        await notify_done(
+            self.session,
+            self.messages,
             _("Draft deleted"),
             action=ToastAction(_("&Undo"), lambda: self.context.run_in_background(restore())),
         )

@@ -40,6 +40,7 @@ from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.rollover.course_setup import report_copy
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import (
@@ -303,7 +304,7 @@ class EnrolDialog(FormDialog):
             await courses_api.enrol(self.session, course=self._course, students=students)
         if count := self._count_new_students():
             text = ngettext("{n} student enrolled", "{n} students enrolled", count)
-            self.messages.success(text.format(n=count))
+            await notify_done(self.session, self.messages, text.format(n=count))
 
 
 class StaffDialog(FormDialog):
@@ -361,7 +362,7 @@ class StaffDialog(FormDialog):
     async def submit_form(self) -> None:
         selected = self.choices.selected_people()
         await staff_api.set_staff(self.session, course=self._course, people=selected)
-        self.messages.success(_("Course staff updated"))
+        await notify_done(self.session, self.messages, _("Course staff updated"))
 
 
 class GroupDialog(FormDialog):

@@ -20,6 +20,7 @@ from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_
 from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import FileSet
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -239,7 +240,7 @@ def notify_published(
 
     async def undo() -> None:
         await unpublish()
-        messages.success(undo_message)
+        await notify_done(context.session, messages, undo_message)
 
     action = ToastAction(_("&Undo"), lambda: context.run_in_background(undo()))
     messages.success(_("“{title}” published").format(title=title), action=action)

@@ -34,6 +34,7 @@ from lms_desktop.views.courses.form_dialog import (
 )
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Banner, button, label, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import Dialog, FormHost, form_field, suspend_dialog
@@ -318,7 +319,9 @@ class ScheduleDialog(Dialog):
 async def cancel_schedule(page: Page, draft: api.Draft[Any]) -> None:
     """Keep a scheduled draft as an ordinary one."""
     await api.save_draft(page.session, course=draft.row.course, content=draft.content, draft=draft)
-    page.messages.success(_("“{title}” is no longer scheduled").format(title=draft.content.title))
+    await notify_done(
+        page.session, page.messages, _("“{title}” is no longer scheduled").format(title=draft.content.title)
+    )
 
 
 def format_release_warning(deadline: int | None, zone: str) -> str:

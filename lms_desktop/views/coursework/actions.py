@@ -16,6 +16,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.corrections import compare_copies
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.plan.actions import PlanActions
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -117,7 +118,7 @@ class CourseworkActions:
             )
             return
         text = _("“{title}” reopened") if row.closed else _("“{title}” closed")
-        self._page.messages.success(text.format(title=row.content.title))
+        await notify_done(self._session, self._page.messages, text.format(title=row.content.title))
 
     async def _duplicate(self) -> None:
         dialog = DuplicateDialog(self._page, self._work)

@@ -50,6 +50,7 @@ from lms_desktop.views.grade_changes.preview import (
 )
 from lms_desktop.views.gradebook.terms import TermField
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, hbox, label, named, relabel, set_visible
@@ -227,7 +228,7 @@ class ColumnReleaseDialog(Dialog):
             self._session, course=self._course, item=self._item.id, students=self._selected
         )
         text = ngettext("{n} grade released", "{n} grades released", count).format(n=count)
-        self.messages.success(text)
+        await notify_done(self._session, self.messages, text)
 
 
 async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
@@ -310,7 +311,11 @@ class PasteGradesDialog(Dialog):
         ):
             self._show_edits(failed)
             raise InvalidInputError(_("The grades listed here were not saved. All others were."))
-        self.messages.success(ngettext("{n} grade saved", "{n} grades saved", count).format(n=count))
+        await notify_done(
+            self._session,
+            self.messages,
+            ngettext("{n} grade saved", "{n} grades saved", count).format(n=count),
+        )
 
 
 class GradeStatisticsDialog(Dialog):

@@ -16,6 +16,7 @@ from lms_desktop.school.gradebook.grade_transfers import OfferRow
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, button, label, wrap_layout
@@ -169,7 +170,7 @@ class AcceptGradesDialog(Dialog):
         self._bar.setMaximum(len(mapping))
         self._bar.show()
         await api.accept_offer(context.session, transfer, mapping, on_progress=self._bar.setValue)
-        self.messages.success(_("Grades transferred"))
+        await notify_done(context.session, self.messages, _("Grades transferred"))
 
     def _decline(self) -> None:
         async def decline() -> None:

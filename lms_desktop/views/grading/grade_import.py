@@ -13,6 +13,7 @@ from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, label, named
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -87,7 +88,7 @@ class GradeImportDialog(Dialog):
         if failed:
             self.messages.warning(text, hint="\n".join(f"{name}: {reason}" for name, reason in failed))
         else:
-            self.messages.success(text)
+            await notify_done(self._context.session, self.messages, text)
 
     def _on_progress(self, done: int, total: int) -> None:
         self.bar.setRange(0, total)

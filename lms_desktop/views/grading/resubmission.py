@@ -12,6 +12,7 @@ from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, label
@@ -92,4 +93,4 @@ class ResubmissionDialog(Dialog):
     async def _return(self) -> None:
         due_ms = NO_DUE_DATE if self._due is None else self._due.validated_timestamp()
         await return_for_resubmission(self._session, row=self._row, grade=self._grade, due_ms=due_ms)
-        self.messages.success(_("Returned to {name}").format(name=self._row.name))
+        await notify_done(self._session, self.messages, _("Returned to {name}").format(name=self._row.name))

@@ -18,6 +18,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.messages.reply_form import ReplyForm
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard, create_source_card
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
@@ -362,7 +363,7 @@ class ThreadPage(Page):
         async def work() -> None:
             assert post.post is not None
             await api.unpublish_class_answer(self.session, answer=post.post)
-            self.messages.success(_("Answer unpublished"))
+            await notify_done(self.session, self.messages, _("Answer unpublished"))
             self.refresh()
 
         self.tasks.start(work(), key="withdraw")

@@ -10,6 +10,7 @@ from lms_desktop.client.records import LoadedRecord
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.print_runs import PrintRun
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -60,4 +61,4 @@ class PrintRunsDialog(Dialog):
                 self._session, course=self._row.course, assignment=self._row.assignment, run=run.row
             )
             self._on_deleted(run.content.run)
-            self.messages.success(_("Print run deleted"))
+            await notify_done(self._session, self.messages, _("Print run deleted"))

@@ -40,6 +40,7 @@ from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.plan.bulk_dialogs import BulkAction, BulkDialog, BulkPostDialog, BulkScheduleDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
@@ -223,7 +224,7 @@ class PlanActions:
                 hint=result.failed[0][1],
             )
         elif todo:
-            self._notify(_("“{title}” published").format(title=todo[0].title), undo)
+            await self._notify(_("“{title}” published").format(title=todo[0].title), undo)
 
     async def _schedule(self, items: Sequence[PlanItem]) -> None:
         self._open_bulk(BulkScheduleDialog(self._page, self._plan, items))
@@ -242,7 +243,7 @@ class PlanActions:
 
         async def release() -> None:
             await solutions.release(self._session, draft, to_tutor=not is_early)
-            self._notify(_("“{title}” published").format(title=title))
+            await self._notify(_("“{title}” published").format(title=title))
 
         question = ConfirmPrompt(
             _("Release “{title}” to students?").format(title=title),
@@ -256,7 +257,7 @@ class PlanActions:
         printed = [item.title for item in items if await self._is_printed(item)]
         if len(items) == 1 and not printed:
             await bulk.unpublish_item(self._session, self._plan, items[0])
-            self._notify(format_unpublished_message(items[0].title))
+            await self._notify(format_unpublished_message(items[0].title))
             return
         title = ngettext("Unpublish {n} item?", "Unpublish {n} items?", len(items))
         note = _("They become unscheduled drafts. Items that students have already used stay published.")
@@ -288,7 +289,7 @@ class PlanActions:
         await confirm_edits(self._page, self._context, self._course, *edits, note=note)
         await bulk.archive_items(self._session, items, archived=archived)
         text = _("“{title}” archived") if archived else _("“{title}” unarchived")
-        self._notify(
+        await self._notify(
             text.format(title=summarize_names([item.title for item in items])),
             partial(bulk.archive_items, self._session, items, archived=not archived),
         )
@@ -312,7 +313,9 @@ class PlanActions:
         undo = partial(
             drafts.publish, self._session, course=self._course, content=content, place=Placement(item.plan_id)
         )
-        self._notify(_("Heading “{title}” removed. Its items were kept.").format(title=item.title), undo)
+        await self._notify(
+            _("Heading “{title}” removed. Its items were kept.").format(title=item.title), undo
+        )
 
     def _confirm(
         self,
@@ -333,11 +336,11 @@ class PlanActions:
         dialog.accepted.connect(self._on_bulk_done)
         dialog.open()
 
-    def _notify(self, text: str, undo: Callable[[], Coroutine[Any, Any, object]] | None = None) -> None:
+    async def _notify(self, text: str, undo: Callable[[], Coroutine[Any, Any, object]] | None = None) -> None:
         action = (
             None if undo is None else ToastAction(_("&Undo"), lambda: self._context.run_in_background(undo()))
         )
-        self._context.messages.success(text, action=action)
+        await notify_done(self._session, self._context.messages, text, action=action)
 
 
 def _published(items: Sequence[PlanItem]) -> list[PlanItem]:

@@ -14,6 +14,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
@@ -58,7 +59,7 @@ class BulkDialog(Dialog):
             done=len(result.done), total=len(result.done) + len(result.failed)
         )
         if not (result.failed or result.notes):
-            self.messages.success(summary)
+            await notify_done(self._page.session, self.messages, summary)
             self.accept()
             return
         report = "\n\n".join(
