@@ -23,7 +23,7 @@ from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.key_holders import list_staff_access
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.people import PersonRow, get_person_keys, list_people
+from lms_desktop.school.people.people import AccountRow, PersonRow, get_person_keys, list_people
 from lms_desktop.school.report_cards.class_teachers import (
     ClassTeachersClear,
     ClassTeachersSet,
@@ -122,7 +122,7 @@ async def is_records_keeper(session: Session) -> bool:
     return is_run_by_one_person(await session.query(list_people))
 
 
-def is_run_by_one_person(people: Sequence[PersonRow]) -> bool:
+def is_run_by_one_person(people: Sequence[PersonRow | AccountRow]) -> bool:
     """Return whether a school with these accounts has only one active member of staff."""
     return sum(row.active and row.role is not Role.STUDENT for row in people) == 1
 

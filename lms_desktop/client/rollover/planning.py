@@ -13,6 +13,7 @@ from datetime import date
 from enum import Enum
 from typing import Final
 
+from lms_desktop.client.class_teachers import is_run_by_one_person
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.i18n import _, ngettext
@@ -116,6 +117,11 @@ class RolloverState:
     unsigned_cards: Sequence[UnsignedCards]
     unreleased: Mapping[int, int]
     unissued: Sequence[tuple[SchoolTerm, Mapping[str, int]]]
+
+    @property
+    def has_lone_teacher(self) -> bool:
+        """Whether the user is the only member of staff, and so teaches classes with a new name too."""
+        return is_run_by_one_person(list(self.accounts.values()))
 
     def names(self, people: Sequence[int]) -> str:
         """Return the names of these people, separated by commas."""
@@ -261,7 +267,7 @@ class RolloverPlan:
 
     @property
     def classes_to_set_up(self) -> list[str]:
-        """The titles of new classes that get no courses or class teacher, because both follow a title."""
+        """The titles of new classes that inherit no courses or class teacher, as both follow a title."""
         new = self.state.new
         known = {row.title.casefold() for row in self.state.old.cohorts}
         known |= {
@@ -285,6 +291,8 @@ class RolloverPlan:
         if not titles:
             return counts
         text = _("Classes with a new name have no courses or class teacher until you add them: {titles}.")
+        if self.state.has_lone_teacher:
+            text = _("Classes with a new name have no courses until you add them: {titles}.")
         return f"{counts} {text.format(titles=summarize_names(titles, shown=_TITLES_SHOWN))}"
 
 

@@ -311,6 +311,10 @@ def _creation_steps(session: Session, plan: RolloverPlan, class_ids: Mapping[str
                 each.old.title,
                 partial(set_class_teachers, session, cohort=cohort_id, teachers=each.teachers),
             )
+    if plan.state.has_lone_teacher:
+        appoint = partial(set_class_teachers, session, teachers=[session.person.number])
+        for title in plan.classes_to_set_up:
+            yield title, partial(appoint, cohort=class_ids[title.casefold()])
     with_students = {row.course for row in plan.state.courses if row.students}
     for course in plan.courses:
         title = course.old.content.title

@@ -206,6 +206,22 @@ async def test_the_preview_names_the_classes_that_inherit_no_courses(classroom: 
 
 
 @async_test
+async def test_a_lone_teacher_takes_a_class_with_a_new_name(classroom: Classroom) -> None:
+    admin = classroom.admin
+    await reach_last_day(classroom)
+
+    async def start_and_list_teachers() -> tuple[int, ...]:
+        choices = RolloverChoices(levels=("7", "8", "9"), finish=False)
+        await start_next_year(admin, await preview_rollover(admin, choices))
+        new = (await preview_rollover(admin)).state.new
+        return new.class_teachers(next(row.cohort for row in new.cohorts if row.title == "9A"))
+
+    assert await start_and_list_teachers() == ()
+    await people.set_active(admin, person=classroom.instructor.person.number, active=False)
+    assert await start_and_list_teachers() == (admin.person.number,)
+
+
+@async_test
 async def test_the_order_of_the_levels_is_asked_for_once(classroom: Classroom) -> None:
     admin = classroom.admin
     await reach_last_day(classroom)
