@@ -99,7 +99,8 @@ async def wait_for_all(session: Session, writes: Iterable[tuple[str, WriteResult
 
 def offline_error() -> SchoolOfflineError:
     """Return the error for an action whose steps depend on each other, and so cannot wait in the outbox."""
-    return SchoolOfflineError(_("The school network is unavailable."), hint=_("Wait a moment and try again."))
+    hint = _("Check that the other computers are on and connected, and try again.")
+    return SchoolOfflineError(_("The school network is unavailable."), hint=hint)
 
 
 async def require_online(session: Session) -> None:

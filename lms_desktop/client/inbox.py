@@ -39,7 +39,7 @@ from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
 from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC, list_quarantined_saves
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.discussions.listing import (
@@ -202,7 +202,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
     items += await _regrade_items(session)
     items += _announcement_items(session, announcements)
     items += await _rejection_items(session)
-    items += _unsynced_items(await session.outbox())
+    items += await _unsynced_items(session)
     return _sort_items(items)
 
 
@@ -835,19 +835,14 @@ async def _rejection_items(session: Session) -> list[InboxItem]:
     ]
 
 
-def _unsynced_items(outbox: Sequence[OutboxItem]) -> list[InboxItem]:
-    """Return an item if commands are slow to sync."""
-    items = []
+async def _unsynced_items(session: Session) -> list[InboxItem]:
+    """Return an item if commands are slow to sync. Without a quorum, the status bar already says so."""
+    unsynced = [item for item in await session.outbox() if item.state in (ItemState.SAVED, ItemState.SENDING)]
     cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
-    unsynced = [
-        item
-        for item in outbox
-        if item.state in (ItemState.SAVED, ItemState.SENDING) and item.queued_ms < cutoff
-    ]
-    if unsynced:
-        title = ngettext("{n} item is waiting to sync", "{n} items are waiting to sync", len(unsynced))
-        subtitle = _("Syncing will continue automatically. Leave this computer on.")
-        oldest = min(item.queued_ms for item in unsynced)
-        key = (InboxKind.UNSYNCED, len(unsynced))
-        items.append(InboxItem(InboxKind.UNSYNCED, key, title.format(n=len(unsynced)), subtitle, oldest))
-    return items
+    oldest = min((item.queued_ms for item in unsynced), default=cutoff)
+    if oldest >= cutoff or not (await session.status()).quorum:
+        return []
+    title = ngettext("{n} item is waiting to sync", "{n} items are waiting to sync", len(unsynced))
+    subtitle = _("Syncing will continue automatically. Leave this computer on.")
+    key = (InboxKind.UNSYNCED, len(unsynced))
+    return [InboxItem(InboxKind.UNSYNCED, key, title.format(n=len(unsynced)), subtitle, oldest)]

@@ -2,8 +2,10 @@
 
 from collections.abc import Callable
 
+import pytest
 from PySide6.QtWidgets import QTextEdit
 
+from lms_desktop.client import inbox
 from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
@@ -95,7 +97,9 @@ def test_the_class_takes_what_its_teacher_prepared_alone(
     assert points == {STUDENTS[0].name: 100, STUDENTS[1].name: 0}
 
 
-def test_a_plan_action_says_whether_it_waits(cluster: None, omar: Actor) -> None:
+def test_a_plan_action_says_once_whether_it_waits(
+    cluster: None, omar: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def archive(title: str) -> str:
         trigger_menu_item(omar, f"{row_of(omar, title).name}.more", "Archive")
         omar.settle()
@@ -107,3 +111,7 @@ def test_a_plan_action_says_whether_it_waits(cluster: None, omar: Actor) -> None
         omar.run(omar.school.kill(node))
     omar.wait_until(omar.window.shell.status_banner.text)
     assert archive("Snow") == "Waiting to sync: “Snow” archived"
+
+    monkeypatch.setattr(inbox, "SYNC_NOTICE_DELAY_MS", 0)
+    notifications = omar.run(inbox.load_inbox(omar.window.session))
+    assert inbox.InboxKind.UNSYNCED not in [item.kind for item in notifications]
