@@ -165,10 +165,14 @@ class BackedUpEntries(Record):
 
 
 class BackedUpChange(Record):
-    """A signed command that had not reached the log. `queued_ms` is the machine's UTC time of saving."""
+    """A signed command that had not reached the log. `queued_ms` is the machine's UTC time of saving.
+
+    If a repair lost the command, people with the ID `first_new_person` or higher existed only in its history.
+    """
 
     envelope: bytes
     queued_ms: int
+    first_new_person: Count | None = None
 
 
 class BackedUpChanges(Record):

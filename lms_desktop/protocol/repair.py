@@ -206,6 +206,7 @@ class RepairPlan(Record):
         member_keys: The signing keys of the machines whose backups may supply waiting changes.
         witness_keys: Those whose backups may also supply autosaves, whose times their authors do not sign.
         pending_kit: The printed ID of a recovery kit that is in its waiting period, and who printed it.
+        other_heads: The heads of the backups to send with `AddUnprovenEntries`.
     """
 
     action: RepairAction
@@ -226,6 +227,7 @@ class RepairPlan(Record):
     member_keys: Annotated[tuple[Hash, ...], _LIST] = ()
     witness_keys: Annotated[tuple[Hash, ...], _LIST] = ()
     pending_kit: tuple[str, str] | None = None
+    other_heads: Annotated[tuple[Hash, ...], _LIST] = ()
 
 
 class PlanRepair(RepairRequest[RepairPlan]):
@@ -234,6 +236,30 @@ class PlanRepair(RepairRequest[RepairPlan]):
     head: Hash
     until: Count | None
     username: str
+
+
+class AddUnprovenEntries(RepairRequest[int]):
+    """Add entries of a backup that the plan does not continue. Responds with the next batch's `fork`."""
+
+    entries: Entries
+    fork: Count
+
+
+class LostErasures(Record):
+    """The erasures that a source records and the chosen history lacks.
+
+    Attributes:
+        entries, people: What a new epoch must erase again.
+        unconfirmed: How many further entries are erased in a source.
+    """
+
+    entries: Annotated[tuple[Number, ...], _LIST] = ()
+    people: Annotated[tuple[Number, ...], _LIST] = ()
+    unconfirmed: int = 0
+
+
+class ReviewUnprovenEntries(RepairRequest[tuple[int, int, LostErasures]]):
+    """Keep the work in those entries for its authors. Responds with (offered, withheld, erasures)."""
 
 
 class AddSavedWork(RepairRequest[tuple[int, int]]):

@@ -3,6 +3,7 @@
 import errno
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupFolderUnavailableError, CorruptBackupError
 from lms_desktop.backup.format import PartKind
+from lms_desktop.backup.last_copies import FileTable
 from lms_desktop.backup.reader import BackupReader
 from lms_desktop.backup.writer import WrittenBackup, write_backup
 from lms_desktop.trust.manifest import Manifest, manifest_hash
@@ -138,3 +140,37 @@ def test_last_backup_of_a_former_kit_is_kept_for_90_days(tmp_path: Path) -> None
     assert former.path.exists()
     back_up(tmp_path, school)
     assert not former.path.exists()
+
+
+def test_pruning_keeps_the_new_backup_and_an_unreadable_one(tmp_path: Path) -> None:
+    ahead = back_up(tmp_path, source_with_files(6)).path
+    unreadable = ahead.with_name("backup-20000101T000000Z-00000000.list")
+    unreadable.write_bytes(flip_bit(ahead.read_bytes()))
+    behind = source_with_files(2)
+    behind.next_day()
+    assert back_up(tmp_path, behind).path.exists()
+    assert unreadable.exists()
+
+
+def test_only_the_last_good_backup_of_a_former_kit_is_kept(tmp_path: Path) -> None:
+    school = source_with_files(1)
+    former = [back_up(tmp_path, school, keep=3) for _day in range(3)]
+    for written in former:
+        header = replace(written.header, kits=(bytes(32),), is_damaged=written is former[-1])
+        written.path.write_bytes(layout.encode_index(header, [], school.key))
+    back_up(tmp_path, school)
+    assert [written.path.exists() for written in former] == [False, True, False]
+
+
+def test_a_carried_file_lists_its_new_and_shared_parts_too() -> None:
+    """A later backup takes over only what is listed for the file."""
+    new, shared, lost = (
+        layout.BackupPart(kind=PartKind.CHUNK, name=bytes([n]) * 32, hash=bytes([n]) * 32, size=1)
+        for n in range(3)
+    )
+    table = FileTable()
+    table.add(b"lacking", [new], is_complete=False)
+    table.add(b"complete", [new], is_complete=True)
+    files = [layout.BackedUpFile(name, (0, 1)) for name in (b"lacking", b"complete")]
+    table.carry_from(Mock(all_parts=[shared, lost], files=files), {new.name: new, shared.name: shared})
+    assert [file.parts for file in table.rows([new, shared])] == [(0, 1, 2), (0,)]

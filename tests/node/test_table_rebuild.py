@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.node import service
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.identity import start_boot
 from lms_desktop.node.storage import database
@@ -96,3 +97,16 @@ def test_one_of_several_voters_downloads_the_log_instead(tmp_path: Path) -> None
     store_school(tmp_path, Server(9, bytes(16)))
     lose_sector(tmp_path, "school_people")
     assert boot(tmp_path) is None
+
+
+def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    digest = store_school(tmp_path)
+    lose_sector(tmp_path, "school_audit")
+    monkeypatch.setattr(database, "_check_integrity", database.check_log_tables)  # as in a large database
+    log = LogStorage.open(tmp_path, 8)
+    with pytest.raises(sqlite3.DatabaseError) as caught, closing(log):
+        log.db.execute("SELECT * FROM school_audit").fetchall()
+    service._mark_ledger_if_damaged(tmp_path, caught.value)
+    assert boot(tmp_path) == digest

@@ -12,6 +12,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from msgspec.structs import replace
+
 from lms_desktop import __version__
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup.errors import BackupError
@@ -22,7 +24,12 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.link import Link
-from lms_desktop.client.machines.repair_summary import DAMAGED_STATE_WARNING, RepairSummary
+from lms_desktop.client.machines.repair_summary import (
+    DAMAGED_STATE_WARNING,
+    RepairSummary,
+    describe_erasures,
+    describe_unsent,
+)
 from lms_desktop.client.people.recovery_kit import parse_recovery_key
 from lms_desktop.client.session import encode_command
 from lms_desktop.i18n import _
@@ -97,6 +104,7 @@ class Repair:
         self._backups: dict[Path, BackupHeader] = {}
         self._warnings: dict[str, None] = {}
         self._excluded: tuple[int, ...] = ()
+        self._erasures = steps.LostErasures()
         self._signer: tuple[int, SigningKey] | None = None
 
     @classmethod
@@ -120,6 +128,9 @@ class Repair:
             statement = repair_grant_statement(self._cluster_id, info.signing_public)
             grant = KeySignature(self._kit.signing.public, statement.sign(self._kit.signing))
         incomplete = [path for path in self._backups if not await self._add_log(path)]
+        for path in self._backups if incomplete else ():
+            # A damaged log may have supplied tombstones, which cannot be replayed without their purge.
+            await self._add_entries(path, LogSeal(0, ZERO_HEAD))
         self._on_progress(_("Looking for the school's computers, and checking their records ..."))
         await self._send(steps.SearchMachines(self._token, use_network, grant))
         for path in reversed(incomplete):  # Another source may have had the entries that are damaged here.
@@ -178,11 +189,14 @@ class Repair:
         start = LogSeal(0, ZERO_HEAD)
         for after in dict.fromkeys([known or start, start]):  # `known` may be in another history.
             if known != request.seal:
-                entries = _chain(await self._open(path), after)
-                async for batch in _iterate(batches(entries, lambda entry: len(entry.payload))):
-                    await self._send(steps.AddEntries(self._token, batch))
+                await self._add_entries(path, after)
                 known = await self._send(request)
         return bool(known == request.seal)
+
+    async def _add_entries(self, path: Path, after: LogSeal) -> None:
+        entries = _chain(await self._open(path), after)
+        async for batch in _iterate(batches(entries, lambda entry: len(entry.payload))):
+            await self._send(steps.AddEntries(self._token, batch))
 
     async def list_histories(self, excluded: Collection[int] = ()) -> tuple[History, ...]:
         """Return at least one history. If there are more, they conflict, and a person must choose.
@@ -206,6 +220,7 @@ class Repair:
         warnings = self._compare_state(plan)
         self._signer = await self._unlock(plan)
         self._on_progress(_("Collecting files ..."))
+        warnings += await self._add_unproven_entries(plan)
         warnings += await self._add_saved_work(plan)
         for _round in range(2):  # A file's manifest and its chunks may be in different sources.
             await self._add_files()
@@ -256,6 +271,17 @@ class Repair:
         row = await select_account(self._cluster_id, administrators, self._keys.passphrase)
         return row.person, (await unwrap_keys(self._cluster_id, row, self._keys.passphrase)).signing
 
+    async def _add_unproven_entries(self, plan: RepairPlan) -> list[str]:
+        """Send the logs of the backups that go on past a gap, or in another history."""
+        for path, header in self._backups.items():
+            if header.head in plan.other_heads:
+                fork = 0
+                entries = _unchained(await self._open(path))
+                async for batch in _iterate(batches(entries, lambda entry: len(entry.payload))):
+                    fork = await self._send(steps.AddUnprovenEntries(self._token, batch, fork))
+        offered, withheld, self._erasures = await self._send(steps.ReviewUnprovenEntries(self._token))
+        return [*describe_unsent(offered, withheld), *describe_erasures(self._erasures, plan.action)]
+
     async def _add_saved_work(self, plan: RepairPlan) -> list[str]:
         """Send the autosaves and waiting changes of each machine's newest backup that has them all."""
         warnings = []
@@ -274,14 +300,7 @@ class Repair:
             for contents, is_waiting in ((values, False), (reader.waiting(), True)):
                 async for content in _iterate(contents):
                     offered, withheld = await self._send(steps.AddSavedWork(self._token, content, is_waiting))
-                    if offered and not needs_values:
-                        text = _(
-                            "A backup has changes that never arrived. Ask their authors to sign in at this "
-                            "computer and open Unsent work."
-                        )
-                        warnings.append(text)
-                    if withheld:
-                        warnings.append(_("Some unsent changes in the backup can no longer be sent."))
+                    warnings += describe_unsent(0 if needs_values else offered, withheld)
             if reader.damaged:
                 warnings.append(_("Some autosaved work that was not submitted yet may be missing."))
             else:
@@ -338,7 +357,14 @@ class Repair:
             )
             info = MachineRegistration.from_machine(plan.info)
             command = kind(
-                plan.epoch, plan.machine, info, dict(plan.proofs)[author], retained, plan.goes_back
+                plan.epoch,
+                plan.machine,
+                info,
+                dict(plan.proofs)[author],
+                retained,
+                plan.goes_back,
+                self._erasures.entries,
+                self._erasures.people,
             )
             unsigned = Envelope(
                 author, random_bytes(CLIENT_SESSION_BYTES), 0, kind.KIND, encode_command(command)
@@ -362,18 +388,25 @@ class Repair:
             await asyncio.wait_for(self._send(steps.CancelRepair(self._token)), CANCEL_TIMEOUT_S)
 
 
+def _unchained(reader: BackupReader) -> Iterator[Entry]:
+    """Yield a backup's readable entries, without their heads."""
+    for batch in reader.entries():
+        for index, row in enumerate(batch.entries, batch.first):
+            with contextlib.suppress(WireError):
+                fields = index, row.term, row.type, row.timestamp, row.payload, ZERO_HEAD
+                yield decode(Entry, encode(fields), limit=MAX_MESSAGE_BYTES)
+
+
 def _chain(reader: BackupReader, after: LogSeal) -> Iterator[Entry]:
     """Yield a backup's entries as if they continued from `after`, up to the first gap."""
     last: LogSeal | Entry = after
-    with contextlib.suppress(WireError):
-        for batch in reader.entries():
-            for index, row in enumerate(batch.entries, batch.first):
-                if index == last.index + 1:
-                    fields = index, row.term, row.type, row.timestamp, row.payload
-                    last = decode(
-                        Entry, encode((*fields, entry_head(last.head, *fields))), limit=MAX_MESSAGE_BYTES
-                    )
-                    yield last
+    for entry in _unchained(reader):
+        if entry.index == last.index + 1:
+            head = entry_head(last.head, entry.index, entry.term, entry.type, entry.timestamp, entry.payload)
+            if not head:
+                return
+            last = replace(entry, head=head)
+            yield last
 
 
 async def _iterate(items: Iterator[T]) -> AsyncIterator[T]:

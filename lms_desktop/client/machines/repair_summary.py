@@ -5,11 +5,11 @@ from typing import Final
 
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.i18n import N_, _, format_integer, ngettext
-from lms_desktop.protocol.repair import History, OtherMachine, RepairAction, RepairPlan
+from lms_desktop.protocol.repair import History, LostErasures, OtherMachine, RepairAction, RepairPlan
 
 CONFLICT_WARNING: Final = N_(
     "The school's records exist in different versions, which cannot be merged. Choose the one to continue. "
-    "Work in the others is set aside. Its authors can send it again if a computer still has it."
+    "Work in the others is set aside. Its authors can send it again if a computer or drive has it."
 )
 UNDO_WARNING: Final = N_(
     "Any later passphrase changes, deactivations and erasures are undone, so repeat them after the repair."
@@ -40,6 +40,34 @@ def describe_history(history: History) -> str:
         return line
     when = format_datetime(history.repaired_at, history.zone, now_ms())
     return " ".join((line, _("Repaired: {when}.").format(when=when)))
+
+
+def describe_unsent(offered: int, withheld: int) -> list[str]:
+    """Say what becomes of the changes that only a backup has."""
+    lines = []
+    if offered:
+        text = _(
+            "A backup has changes that never arrived. Ask their authors to sign in at this "
+            "computer and open Unsent work."
+        )
+        lines.append(text)
+    if withheld:
+        lines.append(_("Some unsent changes in the backup can no longer be sent."))
+    return lines
+
+
+def describe_erasures(erasures: LostErasures, action: RepairAction) -> list[str]:
+    """Say which later erasures the repair repeats, and which an administrator must."""
+    repeated = len(erasures.entries) if action is RepairAction.NEW_EPOCH else 0
+    remaining = len(erasures.entries) + erasures.unconfirmed - repeated
+    lines = []
+    if repeated:
+        text = _("Records that an administrator erased later, and that will be erased again: {count}.")
+        lines.append(text.format(count=format_integer(repeated)))
+    if remaining:
+        text = _("Records that are erased only in another copy: {count}. Repeat those erasures afterwards.")
+        lines.append(text.format(count=format_integer(remaining)))
+    return lines
 
 
 @dataclass(frozen=True, slots=True)

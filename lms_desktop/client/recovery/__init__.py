@@ -5,5 +5,6 @@ called orphans. Start with `lost_changes`, which shows each orphan to its author
 author confirms it, `restorer` signs a new command with the same effect.
 
 `held_changes` does the same for the changes that staff signed with a key that is no longer valid.
-`unsent_work` lists both kinds with all other work that did not arrive.
+`rejected_changes` sends rejected work again.
+`unsent_work` lists these with all other work that did not arrive.
 """

@@ -8,7 +8,7 @@ nothing reaches a student without the usual preview of a release.
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
@@ -47,9 +47,10 @@ from lms_desktop.school.quizzes.quiz_records import QuizMark
 from lms_desktop.school.records import RecordContent, RecordSave, list_records, record_label
 from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.school.rules import COMMAND_SPECS
-from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import InvalidDataError, decode
+
+ChangeT = TypeVar("ChangeT", bound=LostChange)
 
 
 class HeldValue(NamedTuple):
@@ -114,11 +115,11 @@ async def load_held_changes(session: Session) -> list[HeldChange]:
             changes.append(_parse(row, Envelope.parse(raw or b"")))
     for change in changes:
         change.plaintext = await decrypt_change(session, change, [])
-    changes = _in_editing_order(changes)
+    changes = in_editing_order(changes)
     up_to_date: set[int] = set()
     for change in changes:
         try:
-            change.comparison = await _compare(session, change)
+            change.comparison = await compare_change(session, change)
         except (NotRestorableError, CannotDecryptError, InvalidInputError) as error:
             change.manual_reason = error.message
         change.is_outdated = _is_outdated(change, up_to_date)
@@ -128,22 +129,28 @@ async def load_held_changes(session: Session) -> list[HeldChange]:
 
 
 def _parse(row: HeldChangeRow, envelope: Envelope) -> HeldChange:
+    change = parse_logged_change(envelope, row.course, row.timestamp)
+    return HeldChange(change.command_id, change.command, change.details, row.course, row=row)
+
+
+def parse_logged_change(envelope: Envelope, course_id: int, timestamp: int) -> LostChange:
+    """Describe a rejected command from the current log, without decrypting it."""
     command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     details = OrphanDetails(
         envelope.raw,
-        row.timestamp,
+        timestamp,
         audit=None,
         label="",
-        course=row.course,
+        course=course_id,
         assignment=getattr(command, "assignment", None) or 0,
         submissions=0,
         first_new_person=limits.MAX_NUMBER,
     )
     command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
-    return HeldChange(command_id, command, details, row.course, row=row)
+    return LostChange(command_id, command, details, course_id)
 
 
-def _in_editing_order(changes: Sequence[HeldChange]) -> list[HeldChange]:
+def in_editing_order(changes: Sequence[ChangeT]) -> list[ChangeT]:
     """Sort changes that are in log order, in which an outbox interleaves the work of several sign-ins.
 
     A grade without an edit time follows the one that it replaces. A lesson's save follows those it has seen.
@@ -169,10 +176,10 @@ def _is_outdated(change: HeldChange, up_to_date: set[int]) -> bool:
     return bool(current) and replaces not in current and replaces not in up_to_date
 
 
-async def _compare(session: Session, change: HeldChange) -> HeldPreview:
+async def compare_change(session: Session, change: LostChange) -> HeldPreview:
     """Compare a change with the current value. Raise `NotRestorableError` if it cannot be accepted."""
     command = change.command
-    if is_grading_or_attendance(change.row.kind, change.row.record_type):
+    if is_grading_or_attendance(command.KIND, command.type if isinstance(command, RecordSave) else ""):
         match change.plaintext:
             case None:
                 raise NotRestorableError(
@@ -315,11 +322,11 @@ async def accept_held_changes(
 
 async def _accept(session: Session, change: HeldChange, copies: set[int]) -> int:
     """Accept one change, which may replace the `copies` that were just saved. Return the ID of its copy."""
-    versions = (await _compare(session, change)).versions
+    versions = (await compare_change(session, change)).versions
     if not copies.union(change.comparison.versions).issuperset(versions):
         raise NotRestorableError(_("The current value has just changed. Check it, then accept again."))
     command_id = session.new_command_id()
-    copy = await _build_copy(session, change, versions, command_id)
+    copy = await build_copy(session, change, versions, command_id)
     # This check follows the encryption, so that nodes reject the copy if an erasure comes any later.
     if not await session.query(list_held_changes, session.person.number, change.course, change.row.position):
         raise NotRestorableError(_("This change is no longer waiting for review."))
@@ -329,9 +336,10 @@ async def _accept(session: Session, change: HeldChange, copies: set[int]) -> int
     return command_id.reference
 
 
-async def _build_copy(
-    session: Session, change: HeldChange, versions: tuple[int, ...], command_id: CommandRef
-) -> Command:
+async def build_copy(
+    session: Session, change: LostChange, versions: tuple[int, ...], command_id: CommandRef
+) -> GradeDraft | RecordSave:
+    """Return an unreleased copy of a grade or record, which replaces `versions`."""
     command = change.command
     content = change.plaintext
     replaces = versions[-1] if versions else None

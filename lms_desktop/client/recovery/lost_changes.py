@@ -157,7 +157,7 @@ async def load_lost_changes(session: Session) -> LostChanges:
             course = details.course or getattr(lost.pending.get(details.assignment), "course", 0)
             change = LostChange(command_id, command, details, course)
             change.plaintext = await decrypt_change(session, change, keys)
-            change.manual_reason = await _check_student(session, change) or _check_command(
+            change.manual_reason = await _check_student(session, change) or check_command(
                 session, change, envelope
             )
             lost.own.append(change)
@@ -201,7 +201,8 @@ async def _check_student(session: Session, change: LostChange) -> str:
     return ""
 
 
-def _check_command(session: Session, change: LostChange, envelope: Envelope) -> str:
+def check_command(session: Session, change: LostChange, envelope: Envelope) -> str:
+    """Return why the user cannot sign a decrypted change again, or "" if they can."""
     command = change.command
     appoints_staff = isinstance(command, CourseCreate) and [
         wrapped_key.person for wrapped_key in command.generation.staff

@@ -148,7 +148,7 @@ async def discard_changes(session: Session, changes: Sequence[LostChange]) -> No
     pending = (await load_lost_changes(session)).pending
     for change in changes:
         if change.command_id.reference in pending:
-            await commit_change(session, await _replacement_id(session, change), Void())
+            await commit_change(session, await replacement_id(session, change), Void())
 
 
 class _Restorer:
@@ -162,7 +162,7 @@ class _Restorer:
         session = self._session
         original = change.command_id
         await self._check_dependencies(change)
-        command_id = await _replacement_id(session, change)
+        command_id = await replacement_id(session, change)
         gap = range(0)
         if Trait.KEEPS_ID in change.command.TRAITS:
             next_seq = await session.link.call(
@@ -171,7 +171,7 @@ class _Restorer:
             if next_seq <= original.seq:
                 command_id = original
                 gap = range(next_seq, original.seq)
-        command = await self._rebuild(change, command_id)
+        command = await self.rebuild(change, command_id)
         await validate_change(session, command_id, command)
         manifest = await self._fetch_files(command)
         for seq in gap:
@@ -258,7 +258,7 @@ class _Restorer:
     def _remap(self, value: Any) -> Any:
         return remap_ids(value, self._lost.replaced)
 
-    async def _rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
+    async def rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
         command: Command = self._remap(change.command)
         plaintext = self._remap(change.plaintext)
         _require_original_ids(change, command, command_id)
@@ -484,7 +484,13 @@ def _ended_draft(command: Command) -> int | None:
     return None if source is None else source.draft
 
 
-async def _replacement_id(session: Session, change: LostChange) -> CommandRef:
+async def rebuild_change(session: Session, change: LostChange, command_id: CommandRef) -> Command:
+    """Encrypt a change that depends on no lost one for the current keys. Raises `NotRestorableError`."""
+    return await _Restorer(session, LostChanges([], {}, {}), 0).rebuild(change, command_id)
+
+
+async def replacement_id(session: Session, change: LostChange) -> CommandRef:
+    """Return the next unused ID under which a change can be sent again."""
     author = change.command_id.author
     client_session = replacement_client_session(change.command_id.reference)
     return CommandRef(

@@ -20,7 +20,7 @@ from lms_desktop.client.files.blobs import StoredFiles, fetch_blob
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.recovery import held_changes, restorer
+from lms_desktop.client.recovery import held_changes, rejected_changes, restorer
 from lms_desktop.client.recovery.attachments import open_attachments
 from lms_desktop.client.recovery.held_changes import HeldChange
 from lms_desktop.client.recovery.lost_changes import LostChange, load_lost_changes
@@ -29,7 +29,8 @@ from lms_desktop.client.submissions import abandoned, working_copies
 from lms_desktop.client.submissions.decryption import read_file_list
 from lms_desktop.client.submissions.submit import has_submitted_since
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import MAX_LABEL_LENGTH, GetCommand, IsBlobLost, ListArchiveDamage, Submit
+from lms_desktop.protocol.local import GetCommand, IsBlobLost, ListArchiveDamage, Submit
+from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -62,7 +63,7 @@ class UnsentItem:
         change: Set for a lost or held change.
         notice: Set if the ledger has recorded a rejection.
         open_files: Opens the files of the user's own submission, or a change's attachments if it has any.
-        resend: Queues a lost submission as it was signed. Raises `ClientError`.
+        resend: Queues a lost submission as it was signed, or copies rejected changes. Raises `ClientError`.
         is_locked: It needs another of the user's passphrases.
         is_replaced: The student has submitted again since.
         is_error: It stands for a part of the list that could not be loaded.
@@ -296,6 +297,10 @@ class UnsentWork:
             item = _describe_notice(notice)
             texts = await load_rejected_texts(session, notice.rows)
             item.text = "\n\n".join(f"{each.heading}\n{each.text}" for each in texts)
+            if rejected_changes.can_resend(row):
+                item.resend = partial(rejected_changes.resend_rejected, session, notice.rows)
+                if not texts:
+                    item.why += " " + _("Grades that you send again stay drafts until you release them.")
             if row.kind == Submission.KIND and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
                 with suppress(InvalidDataError, NodeRequestError):  # It is erased, or not on this computer.
                     raw = await session.link.call(GetCommand(row.position))

@@ -140,6 +140,7 @@ class LedgerSource:
         db.execute("COMMIT")
         self._values.read(data, genesis.cluster_id, db)
         self._waiting = WaitingSnapshot(data, index, head)
+        self._waiting.add_unreviewed(data, db, lambda name: self._manifest(name) is not None)
         unrecorded |= self._values.blobs | self._waiting.blobs
         files += sorted(unrecorded.difference(files))
         files = self._without_freed(files, unrecorded)

@@ -6,22 +6,27 @@ quote encrypted content. A repair sends nothing: it writes the changes to an arc
 """
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.backup.format import MAX_CONTENT_BYTES, BackedUpChange, BackedUpChanges
 from lms_desktop.backup.writer import split_into_batches
+from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.ledger.view import LedgerView
-from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.outbox import orphan_status, outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
+from lms_desktop.node.outbox.orphan_reader import read_orphans, read_submissions
 from lms_desktop.node.storage import database
+from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.school.audit.audit import list_last_erasures
+from lms_desktop.school.messages.threads import ThreadPost, get_thread
 from lms_desktop.school.people.people import active_signing_key
+from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait
-from lms_desktop.school.schema import Trait
+from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
@@ -48,7 +53,7 @@ class WaitingSnapshot:
         self.unreadable = 0
         self._index = index
         self._head = head
-        self._queued_ms: dict[bytes, int] = {}
+        self._changes: dict[bytes, BackedUpChange] = {}
         for folder in (data, data / HANDOFF_DIR):
             try:
                 self._read(folder / outbox_db.FILE_NAME)
@@ -67,16 +72,57 @@ class WaitingSnapshot:
                     continue
                 if not has_trait(envelope.kind, Trait.BOOKKEEPING):
                     self.blobs.update(referenced_blobs(envelope))
-                    self._queued_ms[raw] = queued_ms
+                    self._changes[raw] = BackedUpChange(raw, queued_ms)
+
+    def add_unreviewed(self, data: Path, db: sqlite3.Connection, has_blob: Callable[[bytes], bool]) -> None:
+        """Add the archived changes that still await review according to the ledger's tables, `db`.
+
+        An archive also names files that this machine never had. Those do not make a backup incomplete.
+        """
+        try:
+            for change in _read_unreviewed(data, db):
+                self._changes.setdefault(change.envelope, change)
+                self.blobs.update(filter(has_blob, referenced_blobs(Envelope.parse(change.envelope))))
+        except (NodeError, OSError, sqlite3.Error):
+            self.unreadable += 1
 
     def __len__(self) -> int:
-        return len(self._queued_ms)
+        return len(self._changes)
 
     def parts(self) -> Iterator[bytes]:
         """Yield the changes in batches, each an encoded `BackedUpChanges`."""
-        for batch in split_into_batches(self._queued_ms):
-            changes = tuple(BackedUpChange(raw, self._queued_ms[raw]) for raw in batch)
+        for batch in split_into_batches(self._changes):
+            changes = tuple(self._changes[raw] for raw in batch)
             yield encode(BackedUpChanges(self._index, self._head, changes))
+
+
+def _read_unreviewed(data: Path, db: sqlite3.Connection) -> Iterator[BackedUpChange]:
+    cluster = load_cluster_info(data)
+    if cluster is None:
+        return
+    orphans = read_orphans(data, cluster)
+    sessions = {(orphan.author, orphan.client_session) for orphan in orphans}
+    for orphan in orphans:
+        details = orphan.details
+        assert details is not None
+        envelope = Envelope.parse(details.envelope)
+        is_own_submission = (
+            envelope.kind == Submission.KIND and not decode(Submission, envelope.body).collected_from
+        )
+        if is_own_submission or has_trait(envelope.kind, Trait.BOOKKEEPING):
+            continue
+        has_lost_copy = (orphan.author, replacement_client_session(derive_record_id(*orphan.key))) in sessions
+        is_erased = orphan_status.is_erased_since(
+            db, orphan_status.people_concerned(details), details.timestamp
+        )
+        if not (has_lost_copy or is_erased or orphan_status.is_resolved(db, envelope)):
+            yield BackedUpChange(envelope.raw, details.timestamp, details.first_new_person)
+    for submission in read_submissions(data, cluster):
+        is_erased = orphan_status.is_erased_since(db, (submission.student,), submission.timestamp)
+        if not (is_erased or orphan_status.is_submission_recorded(db, submission.key)):
+            yield BackedUpChange(
+                submission.details.envelope, submission.timestamp, submission.first_new_person
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,17 +152,27 @@ def offer_waiting_changes(data: Path, ledger: LedgerView, content: bytes) -> Off
         OSError, sqlite3.Error: The disk cannot be written.
     """
     batch = decode(BackedUpChanges, content, limit=MAX_CONTENT_BYTES)
-    unsent = [item for item in map(_to_item, batch.changes) if ledger.outcome(*item.key) is None]
-    offered = [item for item in unsent if _may_offer(ledger, batch, item)]
-    if offered:
-        folder = data / outbox_db.FROM_BACKUPS_FOLDER
+    unsent = [change for change in batch.changes if _is_unsent(ledger, change)]
+    offered = [change for change in unsent if _may_offer(ledger, batch, _to_item(change))]
+    for first_new_person in {change.first_new_person for change in offered}:
+        items = [_to_item(change) for change in offered if change.first_new_person == first_new_person]
+        suffix = "" if first_new_person is None else f".{first_new_person}"
+        folder = data / (outbox_db.FROM_BACKUPS_FOLDER + suffix)
         folder.mkdir(mode=0o700, exist_ok=True)
         with closing(outbox_db.connect(folder / outbox_db.FILE_NAME)) as db, db:
             db.execute("BEGIN IMMEDIATE")
-            db.executemany(outbox_db.INSERT_ITEM, [item.to_row() for item in offered])
+            db.executemany(outbox_db.INSERT_ITEM, [item.to_row() for item in items])
         filesystem.fsync_directory(data)
-    blobs = frozenset(blob for item in offered for blob in referenced_blobs(item.envelope))
+    blobs = frozenset(blob for each in offered for blob in referenced_blobs(Envelope.parse(each.envelope)))
     return OfferedChanges(len(offered), len(unsent) - len(offered), blobs)
+
+
+def _is_unsent(ledger: LedgerView, change: BackedUpChange) -> bool:
+    """A lost command's ID may have been used up since, in order to restore a later one."""
+    item = _to_item(change)
+    if change.first_new_person is None and ledger.outcome(*item.key) is not None:
+        return False
+    return not orphan_status.is_resolved(ledger.db, item.envelope)
 
 
 def _to_item(change: BackedUpChange) -> outbox_db.Item:
@@ -138,8 +194,10 @@ def _may_offer(ledger: LedgerView, batch: BackedUpChanges, item: outbox_db.Item)
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     except (KeyError, InvalidDataError):
         return False
-    subject = getattr(command, "student", None) or envelope.author
-    erasures = list_last_erasures(ledger.db, (envelope.author, subject))
+    named = [envelope.author, getattr(command, "student", None), getattr(command, "person", None)]
+    if isinstance(command, ThreadPost):
+        named += [thread.student for thread in get_thread(ledger.db, command.question)]
+    erasures = list_last_erasures(ledger.db, tuple(each for each in named if isinstance(each, int)))
     return not any(erasure.covers(item.queued_ms, batch.index) for erasure in erasures)
 
 

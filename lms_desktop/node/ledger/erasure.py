@@ -18,6 +18,7 @@ full entry.
 
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Final, Protocol
 
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
@@ -26,6 +27,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.audit.rejections import is_recorded_rejection
 from lms_desktop.school.home_access.devices import DeviceGrant
+from lms_desktop.school.machines.lifecycle import parse_recovery_entry
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import PileDelete
 from lms_desktop.school.records import command_blobs
@@ -235,7 +237,8 @@ class PurgeLookahead:
     """Incrementally scans committed entries for the purge that justifies an erased entry.
 
     Authors are checked only by their `author_kind`. People may purge anything. Machines may purge grants,
-    rejected commands, and commands that were followed by the erasure of a person or a deletion of scans.
+    rejected commands, and commands that were followed by the erasure of a person or of drafts, a deletion of
+    scans, or a recovery that repeats erasures.
     Permission and signature are verified when the purge itself is applied.
     `outcome_at` gives the envelope hashes of entries from before a snapshot.
     """
@@ -288,6 +291,10 @@ class PurgeLookahead:
 
     def _purged_by(self, entry: Entry) -> Sequence[tuple[PrincipalKind, bytes]]:
         """Return (kind of author, envelope hash) for all that the entry erases, if it is a purge."""
+        if entry.type == EntryType.RESTART:
+            with suppress(InvalidDataError):
+                if parse_recovery_entry(entry.payload).erased_entries:
+                    self._last_erasure = entry.index
         if entry.type != EntryType.COMMAND:
             return ()
         try:
@@ -303,7 +310,7 @@ class PurgeLookahead:
         except WireError:
             return ()
         author = self._author_kind(envelope.author)
-        if author is PrincipalKind.PERSON and purge.person is not None:
+        if author is PrincipalKind.PERSON and (purge.person is not None or purge.with_drafts):
             self._last_erasure = entry.index
         return [
             (PrincipalKind.PERSON if index < self._last_erasure else author, self._envelope_hash_at(index))

@@ -10,11 +10,9 @@ from collections.abc import Sequence
 from lms_desktop.node.ledger.client_sessions import CommandKey, EntryOutcome
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox.orphan_reader import ArchivedSubmission
+from lms_desktop.node.outbox.orphan_status import is_erased_since, is_submission_recorded
 from lms_desktop.protocol.local import AbandonedSubmission, GetAbandonedSubmission
-from lms_desktop.school.audit.audit import list_last_erasures
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.rules import select_int
-from lms_desktop.school.schema import derive_record_id
 
 
 class AbandonedWork:
@@ -26,7 +24,7 @@ class AbandonedWork:
 
     def add(self, submission: ArchivedSubmission) -> None:
         """Track a submission from an archived ledger or outbox, if it is still missing."""
-        if not self._is_recorded(submission.key) and not self._is_erased(submission):
+        if not is_submission_recorded(self._ledger.db, submission.key) and not self._is_erased(submission):
             self._submissions.setdefault(submission.key, submission)
 
     def on_applied(self, _entries: object, outcomes: Sequence[object]) -> None:
@@ -34,7 +32,7 @@ class AbandonedWork:
         for outcome in outcomes if self._submissions else ():
             assert isinstance(outcome, EntryOutcome)
             key = (outcome.author, outcome.client_session, outcome.seq)
-            if key in self._submissions and self._is_recorded(key):
+            if key in self._submissions and is_submission_recorded(self._ledger.db, key):
                 del self._submissions[key]
             if outcome.changes & Changes.ERASED:
                 for erased in list(filter(self._is_erased, self._submissions.values())):
@@ -49,12 +47,5 @@ class AbandonedWork:
         own = [each.details for each in self._submissions.values() if each.student == request.student]
         return own[request.offset] if request.offset < len(own) else None
 
-    def _is_recorded(self, key: CommandKey) -> bool:
-        if self._ledger.outcome(*key) is not None:
-            return True
-        sql = "SELECT count(*) FROM school_rejections WHERE rejection = ?"
-        return bool(select_int(self._ledger.db, sql, (derive_record_id(*key),)))
-
     def _is_erased(self, submission: ArchivedSubmission) -> bool:
-        (erasure,) = list_last_erasures(self._ledger.db, (submission.student,))
-        return erasure.timestamp >= submission.timestamp
+        return is_erased_since(self._ledger.db, (submission.student,), submission.timestamp)

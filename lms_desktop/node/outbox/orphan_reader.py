@@ -10,10 +10,10 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, cached_property
 from itertools import chain
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.client_sessions import CommandKey, recorded_position
@@ -30,7 +30,7 @@ from lms_desktop.school import (
     registry,  # noqa: F401  # registers every kind of command
 )
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
-from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.messages.threads import ThreadPost, get_thread
 from lms_desktop.school.people.people import PersonAdd, Role, list_wrapped_keys
 from lms_desktop.school.people.recovery_kit import AdministratorAppoint
@@ -74,9 +74,10 @@ class ArchivedSubmission:
     timestamp: int
     manifest: bytes
     details: AbandonedSubmission
+    first_new_person: int = limits.MAX_NUMBER
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class _AbandonedHistory:
     """An open archive folder. `fork` is the last log index that it shares with the current ledger."""
 
@@ -112,6 +113,15 @@ class _AbandonedHistory:
                     item = outbox_db.Item.from_row(row)
                     if item.is_pending and item.envelope.author < self.first_new_person:
                         yield item
+
+    @cached_property
+    def _pending_by_id(self) -> dict[int, Envelope]:
+        return {derive_record_id(*item.key): item.envelope for item in self.pending()}
+
+    def pending_command(self, record_id: int) -> Any:
+        """Return the outbox's command that would create a record which the tables lack, or None."""
+        envelope = self._pending_by_id.get(record_id)
+        return None if envelope is None else decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
 
 
 def read_orphans(
@@ -212,21 +222,21 @@ def _read_history(
             "WHERE position > ? AND kind IN (?, ?) AND code = 0",
             (limits.MAX_NUMBER, fork, PersonAdd.KIND, AdministratorAppoint.KIND),
         )
+        if folder.stem == outbox_db.FROM_BACKUPS_FOLDER and folder.suffix:
+            first_new_person = int(folder.suffix[1:])
         yield from read(_AbandonedHistory(folder, db, log, fork, first_new_person, on_damage))
 
 
 def _read_commands(history: _AbandonedHistory) -> Iterator[Orphan]:
-    db = history.db
-    first_new_person = history.first_new_person
     records = json.dumps([name for name, kind in RECORD_TYPES.items() if kind.STUDENT_RESTORABLE])
     for entry, envelope in history.committed(
         _SELECT_ORPHANS, student=int(Role.STUDENT), student_records=records
     ):
         with history.reading(envelope.author, entry.timestamp):
-            yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=entry.index)
+            yield _build_orphan(history, envelope, entry.timestamp, index=entry.index)
     for item in history.pending():
         with history.reading(item.envelope.author, item.queued_ms):
-            yield _build_orphan(db, item.envelope, item.queued_ms, first_new_person, label=item.label)
+            yield _build_orphan(history, item.envelope, item.queued_ms, label=item.label)
 
 
 def _read_submissions(history: _AbandonedHistory) -> Iterator[ArchivedSubmission]:
@@ -244,22 +254,22 @@ def _read_submissions(history: _AbandonedHistory) -> Iterator[ArchivedSubmission
             if command.collected_from:
                 continue
             key = (envelope.author, envelope.client_session, envelope.seq)
-            (row,) = get_assignment(history.db, command.assignment)
+            rows = get_assignment(history.db, command.assignment)
+            row = rows[0] if rows else history.pending_command(command.assignment)
+            if not isinstance(getattr(row, "content", None), Assignment):
+                raise LookupError(command.assignment)
             details = AbandonedSubmission(
                 envelope.raw, row.course, row.content.title, keys_of(envelope.author)
             )
-            yield ArchivedSubmission(key, envelope.author, timestamp, command.manifest, details)
+            yield ArchivedSubmission(
+                key, envelope.author, timestamp, command.manifest, details, history.first_new_person
+            )
 
 
 def _build_orphan(
-    db: sqlite3.Connection,
-    envelope: Envelope,
-    timestamp: int,
-    first_new_person: int,
-    *,
-    index: int = 0,
-    label: str = "",
+    history: _AbandonedHistory, envelope: Envelope, timestamp: int, *, index: int = 0, label: str = ""
 ) -> Orphan:
+    db = history.db
     key = envelope.author, envelope.client_session, envelope.seq
     command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     assignment = getattr(command, "assignment", None) or 0
@@ -269,10 +279,13 @@ def _build_orphan(
             (SELECT course FROM school_overrides WHERE override = ?), 0)""",
         (assignment, derive_record_id(*key)),
     )
+    course = course or getattr(history.pending_command(assignment), "course", 0)
     if isinstance(command, ThreadPost):
-        for thread in get_thread(db, command.question):
-            course = thread.course
-            assignment = thread.assignment
+        thread = next(iter(get_thread(db, command.question)), None) or history.pending_command(
+            command.question
+        )
+        course = getattr(thread, "course", 0)
+        assignment = getattr(thread, "assignment", None) or 0
     submissions = select_int(
         db,
         "SELECT count(*) FROM school_submissions WHERE assignment = ?",
@@ -285,7 +298,7 @@ def _build_orphan(
     return Orphan(
         *key,
         OrphanDetails(
-            envelope.raw, timestamp, audited, label, course, assignment, submissions, first_new_person
+            envelope.raw, timestamp, audited, label, course, assignment, submissions, history.first_new_person
         ),
     )
 

@@ -23,6 +23,12 @@ from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.abandoned_work import AbandonedWork
 from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans, read_submissions
+from lms_desktop.node.outbox.orphan_status import (
+    find_replacement,
+    is_erased_since,
+    is_resolved,
+    people_concerned,
+)
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import FROM_BACKUPS_FOLDER, Item
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -31,7 +37,6 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, OrphanDetails
 from lms_desktop.school import rules
-from lms_desktop.school.audit.audit import AuditRow, Purge
 from lms_desktop.school.courses.assignments import (
     AssignmentArchive,
     AssignmentClose,
@@ -39,13 +44,12 @@ from lms_desktop.school.courses.assignments import (
     get_assignment,
 )
 from lms_desktop.school.deadlines import NO_DUE_DATE
-from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, get_person, list_signing_keys
 from lms_desktop.school.recovery.orphans import replacement_client_session, students_enrolled_by
 from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions.submissions import Submission
-from lms_desktop.trust.envelope import Envelope, envelope_hash
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import MAX_ARRAY_ITEMS, InvalidDataError, decode
 
 POLL_INTERVAL_S: Final = 1.0
@@ -58,7 +62,7 @@ class _Pending:
     details: OrphanDetails
     envelope: Envelope
     command: Command
-    subject: int | None  # the person it is about
+    people: tuple[int, int]
 
 
 class OrphanTracker:
@@ -77,7 +81,7 @@ class OrphanTracker:
         self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
         self._abandoned = AbandonedWork(host.ledger)
         self._damage: tuple[local.ArchiveDamage, ...] = ()
-        self.loaded = me.cluster.epoch <= 1 and not (me.folder / FROM_BACKUPS_FOLDER).exists()
+        self.loaded = me.cluster.epoch <= 1 and not any(me.folder.glob(f"{FROM_BACKUPS_FOLDER}*"))
         """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
         self._caught_up = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -191,7 +195,7 @@ class OrphanTracker:
 
     def _is_authentic(self, orphan: Orphan) -> bool:
         if orphan.details is None:
-            return self._replacement(orphan.author, derive_record_id(*orphan.key)) is not None
+            return find_replacement(self._ledger.db, orphan.author, derive_record_id(*orphan.key)) is not None
         envelope = Envelope.parse(orphan.details.envelope)
         return (envelope.author, envelope.client_session, envelope.seq) == orphan.key and any(
             envelope.verify(self._me.cluster.cluster_id, key.public)
@@ -210,7 +214,10 @@ class OrphanTracker:
         ref = derive_record_id(*orphan.key)
         details = orphan.details
         authors = get_person(self._ledger.db, orphan.author)
-        if ref in self._known or not authors:
+        # A backup has only the command. An archived ledger also knows what it did.
+        known = self._pending.get(ref)
+        adds_audit = known and not known.details.audit and details and details.audit
+        if (ref in self._known and not adds_audit) or not authors:
             return
         if details is not None:
             envelope = Envelope.parse(details.envelope)
@@ -220,10 +227,7 @@ class OrphanTracker:
             if authors[0].role is Role.STUDENT and Trait.STUDENT_RESTORABLE not in kind.command.TRAITS:
                 return
             command = decode(kind.command, envelope.body)
-            subject = (
-                decode(AuditRow, details.audit).about if details.audit else getattr(command, "student", None)
-            )
-            self._pending[ref] = _Pending(details, envelope, command, subject)
+            self._pending[ref] = _Pending(details, envelope, command, people_concerned(details))
             for student in students_enrolled_by(self._ledger.db, command):
                 self._enrolments[student].append(ref)
             if isinstance(command, AssignmentEdit | AssignmentClose | AssignmentArchive):
@@ -255,49 +259,14 @@ class OrphanTracker:
 
     def _drop_if_resolved(self, ref: int) -> None:
         orphan = self._pending.get(ref)
-        if orphan is not None and (
-            self._is_committed(orphan)
-            or self._replacement(orphan.envelope.author, ref) is not None
-            or self._is_erased(orphan)
-        ):
+        if orphan is not None and (is_resolved(self._ledger.db, orphan.envelope) or self._is_erased(orphan)):
             del self._pending[ref]
             item = self._outbox.items.get(self._known[ref])
             if item is not None and item.code == Outcome.STALE_EPOCH:
                 self._outbox.remove(item)
 
-    def _is_committed(self, orphan: _Pending) -> bool:
-        """Whether the ledger has the command, or its replacement, under the original ID."""
-        envelope = orphan.envelope
-        outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
-        if outcome is None or outcome.code:
-            return False
-        return outcome.envelope_hash == envelope_hash(envelope.raw) or (
-            Trait.KEEPS_ID in orphan.command.TRAITS and self._has_kind(outcome.index, envelope.kind)
-        )
-
-    def _replacement(self, author: int, ref: int) -> int | None:
-        """Return the record ID of the orphan's replacement, 0 if it was discarded, None if neither."""
-        client_session = replacement_client_session(ref)
-        seq = self._ledger.next_seq(author, client_session) - 1
-        outcome = self._ledger.outcome(author, client_session, seq) if seq >= 0 else None
-        if outcome is None or outcome.code:
-            return None
-        return (
-            0 if self._has_kind(outcome.index, Void.KIND) else derive_record_id(author, client_session, seq)
-        )
-
-    def _has_kind(self, index: int, kind: int) -> bool:
-        sql = "SELECT count(*) FROM school_audit WHERE position = ? AND kind = ?"
-        return bool(rules.select_int(self._ledger.db, sql, (index, kind)))
-
     def _is_erased(self, orphan: _Pending) -> bool:
-        """Return whether the data of a lost command's author or subject was erased after it was written."""
-        sql = (
-            "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
-            " AND timestamp >= ?"
-        )
-        values = Purge.KIND, orphan.envelope.author, orphan.subject, orphan.details.timestamp
-        return bool(rules.select_int(self._ledger.db, sql, values))
+        return is_erased_since(self._ledger.db, orphan.people, orphan.details.timestamp)
 
     def _notify(self) -> None:
         self._server.publish(local.Changed(int(Changes.COURSES), self._ledger.applied))
@@ -315,7 +284,7 @@ class OrphanTracker:
         return tuple(
             Orphan(*key, self._pending[ref].details)
             if ref in self._pending
-            else Orphan(*key, None, self._replacement(key[0], ref) or 0)
+            else Orphan(*key, None, find_replacement(self._ledger.db, key[0], ref) or 0)
             for ref, key in islice(self._known.items(), start, start + ORPHANS_PER_PAGE)
         )
 

@@ -27,7 +27,10 @@ INSERT_ITEM = "INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?
 
 FILE_NAME = "outbox.db"
 FROM_BACKUPS_FOLDER = "before-repair-from-backups"
-"""The archive folder whose outbox has the waiting changes that repairs found in backups."""
+"""The archive folder whose outbox has the waiting changes that repairs found in backups.
+
+Changes from another history are in folders with this name and the suffix `.N`, for their `first_new_person`.
+"""
 _VERSION_1: Final = """
 CREATE TABLE outbox_items (
     author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,

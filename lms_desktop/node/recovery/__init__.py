@@ -5,5 +5,6 @@
 - `rebuild`: downloads the log again when the local ledger is corrupt.
 - `repair`: repairs the school from backups and machines (`search`, `sources`, `pool`). Without a quorum it
   begins a new epoch (`installation`), which keeps the new history apart from any abandoned one.
+- `unproven`: finds work and erasures in the entries that a repair does not continue.
 - `notices`, `archive`: tell the other machines about a new epoch, and set their old data aside.
 """

@@ -22,6 +22,7 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.recovery.sources import read_object
+from lms_desktop.node.recovery.unproven import UnprovenEntries
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, is_timestamp_in_order
@@ -89,6 +90,7 @@ class Pool:
             )
             self._own_files = stack.enter_context(closing(BlobReader(folder.parent / "blobs")))
             self._new_files = stack.enter_context(closing(BlobStore(folder / "blobs")))
+            self.forget_unproven()
             self.close = stack.pop_all().close
 
     def check_can_continue(self) -> None:
@@ -276,6 +278,10 @@ class Pool:
             self.ledger.db.execute("SELECT 1 FROM school_erased WHERE position = ?", row).fetchone()
             for row in self._db.execute(sql, (other.head,))
         )
+
+    def forget_unproven(self) -> None:
+        """Start `unproven` afresh, to compare logs with the branch that is now replayed."""
+        self.unproven = UnprovenEntries(self._db, self.ledger)
 
     # --- Files ---
 

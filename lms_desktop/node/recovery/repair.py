@@ -21,6 +21,7 @@ from typing import Any, Final
 from msgspec import Raw
 from msgspec.structs import replace
 
+from lms_desktop.backup.format import MAX_CONTENT_BYTES, BackedUpChanges
 from lms_desktop.errors import translatable
 from lms_desktop.node.backup.waiting import offer_waiting_changes
 from lms_desktop.node.blobs.store import BlobStore
@@ -48,16 +49,16 @@ from lms_desktop.protocol import repair
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import Header, Peer
 from lms_desktop.protocol.repair import History, KeySignature, LogSeal, OtherMachine, RepairAction, RepairPlan
-from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.machines.lifecycle import get_school, parse_recovery_entry
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.people.recovery_kit import KitStatus, list_kits, registered_kit
 from lms_desktop.school.rules import get_principal, next_principal_id
 from lms_desktop.system import filesystem
-from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.keyring import notice_keys
 from lms_desktop.trust.statements import recovery_statement, repair_approval_statement, repair_read_statement
-from lms_desktop.wire import encode
+from lms_desktop.wire import decode, encode
 
 OFFER_TIMEOUT_S: Final = 4.0
 READ_TIMEOUT_S: Final = 30.0
@@ -166,6 +167,8 @@ class _Repair:
             repair.SearchMachines: self._search_machines,
             repair.ListHistories: self._list_histories,
             repair.PlanRepair: self._plan_repair,
+            repair.AddUnprovenEntries: lambda request: self._run(self._add_unproven, request),
+            repair.ReviewUnprovenEntries: lambda _: self._run(self._review_unproven),
             repair.AddSavedWork: lambda request: self._run(self._add_saved_work, request),
             repair.ListWantedObjects: lambda request: self._run(self._pool.list_wanted, request.after),
             repair.AddObjects: lambda request: self._run(self._pool.add_objects, request.objects),
@@ -282,6 +285,10 @@ class _Repair:
         plan: RepairPlan = await self._run(
             self._build_plan, request.username, history, action, epoch, max(seen)
         )
+        if action is RepairAction.NEW_EPOCH:
+            machines = await self._run(self._pool.ledger.machines)
+            keys = [each.curve_public for each in machines if each.signing_public in plan.member_keys]
+            await self._search.collect_erasures(keys, history.index)
         self._plan = plan
         return plan
 
@@ -357,6 +364,7 @@ class _Repair:
         stores_files = action is RepairAction.NEW_EPOCH or pool.ledger.is_storage_node(number or 0)
         installation.discard_saved_work(self._folder)
         pool.forget_files()
+        pool.forget_unproven()
         if stores_files:
             pool.want_ledger_files()
         people = list_keys_by_username(db, username)
@@ -400,6 +408,17 @@ class _Repair:
             member_keys=tuple(each.signing_public for each in members),
             witness_keys=tuple(each.signing_public for each in witnesses),
             pending_kit=(pending.printed_id, pending.author_name) if pending else None,
+            other_heads=self._other_heads([each.signing_public for each in members]),
+        )
+
+    def _other_heads(self, member_keys: Sequence[bytes]) -> tuple[bytes, ...]:
+        """Return the sealed heads outside the chosen history, if a member or another history vouches."""
+        pool = self._pool
+        return tuple(
+            seal.head
+            for seal in self._search.seals
+            if not pool.contains(pool.ledger.head, seal)
+            and (seal.key in member_keys or any(pool.contains(each.head, seal) for each in self._histories))
         )
 
     def _choose_identity(self) -> FirstMachine:
@@ -410,11 +429,27 @@ class _Repair:
         self._identity = start_boot(self._folder) if info.signing_public in removed else self.site.identity
         return self._identity.describe(info.name, info.host, info.port, info.files_port)
 
+    def _add_unproven(self, request: repair.AddUnprovenEntries) -> int:
+        self._pool.check_can_continue()
+        return self._pool.unproven.add(request.entries, request.fork)
+
+    def _review_unproven(self) -> tuple[int, int, repair.LostErasures]:
+        unproven = self._pool.unproven
+        counts = [
+            self._add_saved_work(repair.AddSavedWork(self.token, part, True)) for part in unproven.work()
+        ]
+        offered = sum(count for count, _withheld in counts)
+        withheld = sum(count for _offered, count in counts)
+        return offered, withheld, unproven.erasures()
+
     def _add_saved_work(self, request: repair.AddSavedWork) -> tuple[int, int]:
         pool = self._pool
         pool.check_can_continue()
         offered = withheld = 0
         if request.is_waiting:
+            batch = decode(BackedUpChanges, request.content, limit=MAX_CONTENT_BYTES)
+            unerased = tuple(each for each in batch.changes if not pool.unproven.is_erased(each.envelope))
+            request = replace(request, content=encode(replace(batch, changes=unerased)))
             changes = offer_waiting_changes(self._folder, pool.ledger, request.content)
             offered = changes.offered
             withheld = changes.withheld
@@ -502,6 +537,10 @@ class _Repair:
 
     def _start_epoch(self, raw: bytes, cluster: ClusterInfo, keeps_outbox: bool) -> None:
         pool = self._pool
+        command = parse_recovery_entry(encode_payload(raw))
+        erasures = pool.unproven.erasures()
+        if (command.erased_entries, command.erased_people) != (erasures.entries, erasures.people):
+            raise _changed_error()  # The kit alone may not choose what to erase.
         now_ms = self.site.clock.utc_ms()
         installation.start_epoch(pool.storage, pool.ledger, self._identity, Envelope.parse(raw), now_ms)
         pool.close()

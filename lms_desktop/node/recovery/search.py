@@ -2,17 +2,19 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.recovery.pool import Pool
+from lms_desktop.node.recovery.unproven import parse_command
 from lms_desktop.protocol import repair
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import Peer
 from lms_desktop.protocol.repair import LogSeal, Offer
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.wire import InvalidDataError
 
@@ -128,6 +130,30 @@ class Search:
             first = entries[-1].index + 1
             entries = await source.ask(repair.ReadLogCopy, copy, first)
         return last
+
+    async def collect_erasures(self, keys: Iterable[bytes], after: int) -> None:
+        """Read the whole log of each machine with one of these CURVE keys that has a purge past an index."""
+        for source in [self.sources[key] for key in keys if key in self.sources]:
+            try:
+                kinds: set[int] = set()
+                async for entries in self._read_current_log(source, after + 1):
+                    kinds.update(command.kind for command in map(parse_command, entries) if command)
+                if Purge.KIND in kinds:
+                    async for entries in self._read_current_log(source, 1):
+                        await self._run(self._pool.unproven.add, entries, 0, False)
+            except PeerError as error:
+                self._drop(source, error)
+
+    async def _read_current_log(self, source: MachineSource, start: int) -> AsyncIterator[tuple[Entry, ...]]:
+        for copy, is_current in enumerate(source.offer.copies):
+            first = start
+            while is_current:
+                await self._run(self._pool.check_can_continue)
+                entries = await source.ask(repair.ReadLogCopy, copy, first)
+                if not entries or entries[-1].index < first:
+                    break
+                yield entries
+                first = entries[-1].index + 1
 
     async def collect_objects(self) -> None:
         """Ask every source for the wanted objects."""

@@ -17,6 +17,7 @@ from lms_desktop.school.machines.machines import (
     retire_machine,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import schedule_erasure, set_erasure_mark
 from lms_desktop.school.people.people import (
     Role,
     register_person_keys,
@@ -71,6 +72,9 @@ _MIN_ID_GAP: Final = 1 << 32
 _ID_GAP_RANGE: Final = 1 << 40
 
 MAX_SKIPPED_EPOCHS: Final = 100
+MAX_REPEATED_ENTRIES: Final = 8000
+MAX_REPEATED_PEOPLE: Final = 1000
+"""A recovery that repeats this many erasures still fits in an envelope."""
 DEFAULT_IDLE_MINUTES: Final = 10
 MAX_IDLE_MINUTES: Final = 30
 IdleMinutes = Annotated[int, Meta(ge=1, le=MAX_IDLE_MINUTES)]
@@ -112,6 +116,10 @@ class SchoolRecovery(Command):
     proof: Signature
     retained_machines: Annotated[tuple[Number, ...], length_range(0, limits.MAX_RETAINED_MACHINES)] = ()
     goes_back: bool = False
+    erased_entries: Annotated[tuple[Number, ...], length_range(0, MAX_REPEATED_ENTRIES)] = ()
+    """Log indexes whose purge was lost. The leader erases them again."""
+    erased_people: Annotated[tuple[Number, ...], length_range(0, MAX_REPEATED_PEOPLE)] = ()
+    """The people whom those purges erased. What was written about them earlier is refused."""
 
 
 class KitRecovery(SchoolRecovery):
@@ -348,6 +356,7 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
         require(keys == (info.signing_public, info.curve_public), Outcome.EPOCH_OUT_OF_ORDER)
     for machine in command.retained_machines:
         require(machine_public_keys(db, machine) is not None, Outcome.UNKNOWN_MACHINE)
+    require(all(1 < index < ctx.index for index in command.erased_entries), Outcome.UNKNOWN_ENTRY)
     statement = recovery_statement(ctx.cluster_id, ctx.author, command.epoch, info)
     require(statement.is_signed_by(info.signing_public, command.proof), Outcome.BAD_KEY_PROOF)
     retained = {command.machine, *command.retained_machines}
@@ -363,6 +372,10 @@ def _start_epoch(db: Database, command: SchoolRecovery, ctx: CommandContext) -> 
             " WHERE machine = ?",
             (info.host, info.port, info.files_port, info.incarnation, command.machine),
         )
+    for index in command.erased_entries:
+        schedule_erasure(db, index)
+    for person in command.erased_people:
+        set_erasure_mark(db, person, ctx.index)
     restart_waits(db, ctx)
     set_separate_copy(db, ctx, is_separate=is_new and not command.retained_machines)
     insert(

@@ -18,6 +18,7 @@ from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
 from lms_desktop.client.machines.year_space import load_year_space
 from lms_desktop.client.personal_data.export import export_student_data
@@ -30,7 +31,9 @@ from lms_desktop.school.year_archives import YearFilesAttach, file_fingerprint
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, list_parts, read_work, teach_and_finish, wait_until_freed
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_latest
+from tests.support.async_tests import async_test
+from tests.support.backups import back_up, repair_school, restore_latest
+from tests.support.drills import settle
 from tests.support.drives import stick as stick
 from tests.support.polling import eventually, until
 from tests.support.waits import pass_wait
@@ -258,3 +261,18 @@ def test_an_earlier_backup_restores_the_files_that_were_archived_since(
     (node,) = create_demo_nodes(tmp_path / "new", ("N",))
     with contextlib.closing(node):
         asyncio.run(scenario(node))
+
+
+@async_test
+async def test_a_repair_takes_lost_files_from_a_year_archive(classroom: Classroom, tmp_path: Path) -> None:
+    year = await teach_and_finish(classroom, tmp_path)
+    await write_copies(classroom.admin, year.id, tmp_path)
+    (only,) = classroom.school.nodes
+    only.stop()
+    shutil.rmtree(only.data / "blobs")
+    await only.restart()
+    await settle(only)
+    keys = RepairKeys(read_recovery_key(classroom.school.folder / "recovery-kit.pdf"))
+    assert len((await repair_school(only.link, keys)).missing_files) == len(year.versions)
+    assert not (await repair_school(only.link, keys, two_drives(tmp_path)[0])).missing_files
+    assert await read_work(classroom, year.versions[0]) == WORK

@@ -3,26 +3,39 @@
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.backup.folder import latest_backup, read_index
 from lms_desktop.backup.writer import write_backup
-from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.courses import course
+from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import open_submission
+from lms_desktop.client.messages.threads import ask_instructor, list_own_threads
+from lms_desktop.client.recovery.rejected_changes import can_resend
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
 from lms_desktop.client.session import Session
-from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import ItemState, ListOrphans
+from lms_desktop.school.audit.audit import list_erasable_entries, list_last_erasures
+from lms_desktop.school.audit.held_changes import Review
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.trust.primitives import SigningKey
 from tests.e2e.lab import read_single_file, submit_file
 from tests.support.async_tests import async_test
-from tests.support.backups import lose_sector, repair_school
-from tests.support.drills import TWO, Drill, back_up_folder, open_drill, settle
+from tests.support.backups import flip_log_bit, lose_sector, repair_school
+from tests.support.drills import TWO, Drill, back_up_folder, has_chunk, open_drill, settle
 from tests.support.orphans import MARKED, NOTES, RECOVERED, grading_row, session_at
 from tests.support.polling import eventually
 from tests.support.templates import Templates
@@ -154,3 +167,132 @@ async def test_a_computer_with_a_damaged_database_still_shares_its_files(two: Dr
     new, _damaged = await two.turn_on("NB")
     await repair_school(new.link, two.kit, two.sticks[0], lost="A")
     assert not await two.lost(new)
+
+
+async def restore_week_two(drill: Drill, node: DemoNode) -> None:
+    """The assignment, the submission and the grade each need the one before."""
+    teacher = await session_at(drill.school, node)
+    changes = [item.change for item in await list_unsent(teacher) if item.change]
+    assert not await restore_changes(teacher, changes[:1])
+    student = await session_at(drill.school, node, "mia")
+    (submission,) = [item for item in await list_unsent(student) if item.what == "Week 2"]
+    assert submission.resend is not None
+    await submission.resend()
+    assert not await restore_changes(teacher, changes[1:2])
+    assert await drill.lost(node) == {"file 3", "grade 3"}
+
+
+@async_test
+async def test_work_past_a_gap_on_a_stick_is_listed(two: Drill, tmp_path: Path) -> None:
+    flip_log_bit(two.nodes["A"].data, two.weeks[2].submitted)
+    back_up_folder(two.nodes["A"].data, tmp_path / "late", two.weeks[2].ended_ms)
+    (new,) = await two.turn_on("N")
+    summary = await repair_school(new.link, two.kit, tmp_path / "late", two.sticks[0], lost="AB")
+    assert "open Unsent work" in " ".join(summary.warnings)
+    await restore_week_two(two, new)
+    assignment, grade = await list_unsent(await session_at(two.school, new))
+    assert assignment.what == "Week 3"
+    assert grade.what.startswith("Grade for")
+
+
+@async_test
+async def test_work_of_an_unchosen_history_is_listed_and_backed_up_until_it_is_reviewed(
+    two: Drill, tmp_path: Path
+) -> None:
+    (new,) = await two.turn_on("N")
+    await repair_school(new.link, two.kit, two.sticks[0], lost="AB")
+    await settle(new)
+    await repair_school(new.link, two.kit, two.sticks[1], choose=lambda history: history.epoch == 2)
+    new.stop()
+    back_up_folder(new.data, tmp_path / "unreviewed", two.weeks[2].ended_ms)
+    (last,) = create_demo_nodes(tmp_path / "last", ("L",))
+    with closing(last):
+        await last.restart()
+        await repair_school(last.link, two.kit, tmp_path / "unreviewed", lost="N")
+        await restore_week_two(two, last)
+        last.stop()
+        back_up_folder(last.data, tmp_path / "reviewed", two.weeks[2].ended_ms)
+    assert not read_index(latest_backup(tmp_path / "reviewed")).header.counts.waiting
+
+
+@pytest.mark.parametrize("source", ["stick", "computer"])
+@async_test
+async def test_an_erasure_past_a_gap_is_repeated(two: Drill, tmp_path: Path, source: str) -> None:
+    first, second = await two.turn_on("AB")
+    await settle(first, second)
+    admin = await session_at(two.school, first, "ines")
+    (mia,) = await admin.query(list_keys_by_username, "mia")
+    person = mia.person if source == "computer" else None
+    erased = [two.weeks[0].submitted, two.weeks[2].submitted]
+    assert await erase(admin, entries=erased, reason="Asked", person=person)
+    await settle(first, second)
+    first.stop()
+    second.stop()
+    flip_log_bit(first.data, two.weeks[1].graded)
+    (tmp_path / "late").mkdir()
+    if source == "stick":
+        back_up_folder(first.data, tmp_path / "late", two.weeks[2].ended_ms)
+    (node,) = await two.turn_on("N" if source == "stick" else "A")
+    summary = await repair_school(node.link, two.kit, tmp_path / "late", two.sticks[0], lost="AB")
+    assert "will be erased again: 1." in " ".join(summary.warnings)
+    student = await session_at(two.school, node, "mia")
+
+    async def is_erased() -> bool:
+        rows = await student.query(list_erasable_entries, student.person.number)
+        return erased[0] not in [row.position for row in rows] and not has_chunk(node, two.weeks[0])
+
+    await eventually(is_erased)
+    (erasure,) = await student.query(list_last_erasures, (mia.person,))
+    assert bool(erasure.mark) == bool(person)
+    assert "Week 3" not in [item.what for item in await list_unsent(student)]
+    node.stop()
+    with closing(LogStorage.open(node.data)) as log, closing(Ledger(log.db, log)) as ledger:
+        ledger.rebuild()
+        ledger.apply(log.entries(1, log.last_index + 1, 1 << 30))
+        assert ledger.applied == log.last_index, "another computer can replay the log"
+
+
+@async_test
+async def test_rejected_work_is_sent_again_once_and_never_over_a_newer_grade(two: Drill) -> None:
+    (node,) = await two.turn_on("A")
+    await settle(node)
+    teacher = await session_at(two.school, node)
+    student = await session_at(two.school, node, "mia")
+    unchanged, regraded = (week.assignment for week in two.weeks[:2])
+    rows = {assignment: await grading_row(teacher, assignment) for assignment in (unchanged, regraded)}
+    course_id = (await course.get_assignment(teacher, unchanged)).course
+    await course.archive_course(teacher, course=course_id)
+    with pytest.raises(CommandRejectedError):
+        await ask_instructor(student, course=course_id, text="Why?")
+    (question,) = await list_unsent(student)
+    assert question.resend is not None
+    with pytest.raises(ClientError, match="archived"):
+        await question.resend()
+    await course.archive_course(teacher, course=course_id, archived=False)
+    await question.resend()
+    await question.resend()
+    assert len(await list_own_threads(student)) == 1
+    assert not await list_unsent(student)
+
+    sign = teacher.sign
+
+    def sign_with_wrong_keys(keys: Any, command_id: Any, draft: Any) -> Any:
+        return sign(
+            keys, command_id, replace(draft, content=replace(draft.content, student=draft.content.staff))
+        )
+
+    for assignment, row in rows.items():
+        with patch.object(teacher, "sign", sign_with_wrong_keys), pytest.raises(CommandRejectedError):
+            await save_grade_draft(teacher, assignment=assignment, row=row, points=1234, feedback="")
+    await save_grade_draft(teacher, assignment=regraded, row=rows[regraded], points=1500, feedback="")
+    outdated, current = await list_unsent(teacher)
+    assert current.resend is not None
+    assert outdated.resend is not None
+    await current.resend()
+    with pytest.raises(ClientError, match="newer version"):
+        await outdated.resend()
+    grades = [(await grading_row(teacher, assignment)).saved_grade for assignment in rows]
+    assert [grade.points for grade in grades if grade] == [1234, 1500]
+    assert outdated.notice is not None
+    assert not can_resend(replace(outdated.notice.row, review=Review.DISCARDED))
+    assert not can_resend(replace(outdated.notice.row, code=Outcome.WRITTEN_BEFORE_ERASURE))

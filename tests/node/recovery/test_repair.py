@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.latest_values.store import ValueQuota, read_snapshot
+from lms_desktop.node.ledger.erasure import PurgeLookahead
 from lms_desktop.node.machine.identity import start_boot
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK
 from lms_desktop.node.recovery import installation
@@ -38,9 +39,10 @@ from lms_desktop.school.machines.lifecycle import SchoolRecovery
 from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.school.people.people import PersonSetActive, Role
 from lms_desktop.school.people.recovery_kit import INITIAL_KIT_STATE, KitReplace
+from lms_desktop.school.rules import PrincipalKind
 from lms_desktop.system import filesystem
 from lms_desktop.trust import statements
-from lms_desktop.trust.envelope import ErasedPayload, is_erased
+from lms_desktop.trust.envelope import ErasedPayload, erase_payload, is_erased
 from lms_desktop.trust.keyring import RECOVERY_BYTES, RecoveryKey, kit_id
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import SigningKey
@@ -58,6 +60,7 @@ async def repair_as(
     author: Author,
     member: Any = None,
     approved: bytes = TOKEN,
+    **fields: Any,
 ) -> repair.RepairPlan:
     """Commit a repair that continues the whole log of `school`. The author approves the token `approved`."""
     identity = start_boot(folder)
@@ -73,7 +76,7 @@ async def repair_as(
         await service.handle(repair.ListHistories(TOKEN, ()))
         plan: repair.RepairPlan = await service.handle(repair.PlanRepair(TOKEN, last.head, None, username))
         command = SchoolRecovery(
-            plan.epoch, plan.machine, MachineRegistration.from_machine(plan.info), plan.proofs[0][1]
+            plan.epoch, plan.machine, MachineRegistration.from_machine(plan.info), plan.proofs[0][1], **fields
         )
         statement = statements.repair_approval_statement(school.cluster_id, approved, plan.info, last.head)
         approval = KeySignature(author.key.public, statement.sign(author.key))
@@ -286,3 +289,56 @@ def test_a_later_source_cannot_alter_a_tombstone(school: LogBuilder, pool: Pool)
     pool.add_entries([replace(entry, payload=encode(replace(erased, effects=bytes(32))))])
     assert pool.replay(school.entries[-1].head) is None
     assert pool.storage.entry(entry.index) == entry
+
+
+@pytest.mark.parametrize("flaw", ["", "no purge", "no tombstone", "forged", "instructor", "other entry"])
+def test_a_lost_erasure_needs_an_administrators_purge_and_its_tombstone(
+    school: LogBuilder, pool: Pool, flaw: str
+) -> None:
+    teacher = school.add_person("omar", Role.INSTRUCTOR, 3)
+    course, _key = school.create_course(teacher, [])
+    school.publish_material(teacher, course, "Private")
+    index = len(school.entries)
+    pool.add_entries(school.entries)
+    pool.replay(school.entries[-1].head)
+    purge = Purge((index,), "Asked", person=teacher.number)
+    school.execute(school.admin, purge)
+    replica = LedgerReplica()
+    replica.apply(school.entries)
+    erased = school.entries[index - 1] if flaw == "no tombstone" else replica.log[index]
+    if flaw == "other entry":
+        erased = replace(erased, timestamp=erased.timestamp + 1)
+    signers = {"forged": school.author(school.admin.number, teacher.key), "instructor": teacher}
+    school.execute(signers.get(flaw, school.admin), purge)
+    pool.unproven.add([erased] if flaw == "no purge" else [erased, school.entries[-1]], 0)
+    erasures = pool.unproven.erasures()
+    assert erasures.entries == (() if flaw else (index,))
+    assert erasures.people == (() if flaw else (teacher.number,))
+    assert erasures.unconfirmed == (flaw in ("no purge", "forged", "instructor"))
+
+
+@pytest.mark.parametrize("field", ["erased_entries", "erased_people"])
+@async_test
+async def test_a_repair_erases_nothing_that_its_sources_did_not(
+    tmp_path: Path, school: LogBuilder, field: str
+) -> None:
+    boss = school.add_person("boss", Role.ADMINISTRATOR, 3)
+    with pytest.raises(RepairError, match="has changed"):
+        await repair_as(tmp_path, school, "boss", boss, None, TOKEN, **{field: (3,)})
+
+
+@pytest.mark.parametrize("with_drafts", [True, False])
+def test_a_replay_accepts_the_automatic_purge_of_an_erased_items_drafts(
+    school: LogBuilder, with_drafts: bool
+) -> None:
+    course, _key = school.create_course(school.admin, [])
+    for title in ("Draft", "Item"):
+        school.publish_material(school.admin, course, title)
+    draft, item = school.entries[-2:]
+    school.execute(school.admin, Purge((item.index,), "Asked", with_drafts=with_drafts))
+    school.execute(school.author(2, school.machine_keys), Purge((draft.index,), "Automatic"))
+    replica = LedgerReplica()
+    replica.apply(school.entries)
+    kinds = {school.admin.number: PrincipalKind.PERSON, 2: PrincipalKind.MACHINE}
+    lookahead = PurgeLookahead(replica, kinds.__getitem__, replica.ledger.outcome_at)
+    assert lookahead.is_purged(draft.index, erase_payload(draft.payload, 0, bytes(32), None)) == with_drafts

@@ -12,6 +12,7 @@ import pytest
 
 from lms_desktop.node.replication import maintenance
 from lms_desktop.node.replication.segment_download import SegmentServer
+from lms_desktop.node.storage import database
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError, SegmentIndex
@@ -27,6 +28,8 @@ from tests.node.maintained_cluster import (
     maintained_cluster,
     wait_for_leader,
 )
+from tests.support.async_tests import async_test
+from tests.support.backups import lose_sector
 from tests.support.polling import eventually
 
 
@@ -337,3 +340,19 @@ def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> None:
             assert not node.restart_count
 
     run(main)
+
+
+@async_test
+async def test_sole_voter_restarts_when_it_finds_a_damaged_table_while_running(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(database, "_check_integrity", database.check_log_tables)  # as in a large database
+    async with maintained_cluster(tmp_path, 1) as (node,):
+        node.storage.db.execute("CREATE TABLE derived (n)")
+        await commit_many([node], 4)
+        await node.close()
+        lose_sector(node.folder, "derived")
+        node.open()
+        assert node.storage.quarantined_path is None
+        await eventually(lambda: node.restart_count)
+        assert database.consume_corrupt_marker(node.storage.path)
