@@ -9,7 +9,8 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses import announcements, drafts
 from lms_desktop.client.courses.course import create_course, enrol, list_students
-from lms_desktop.client.courses.placement import new_plan_id
+from lms_desktop.client.courses.placement import Placement, new_plan_id
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -36,8 +37,12 @@ Scenes = list[tuple[str, Route, tuple[str, ...]]]
 """The name and route of each page, and the texts that it must show."""
 
 
-async def after_school_screens(camera: Camera, school: DemoSchool) -> None:
-    """Switch off every computer but the teacher's, tour her work, and switch them on again."""
+async def after_school_screens(camera: Camera, school: DemoSchool, *, is_full: bool = False) -> None:
+    """Switch off every computer but the teacher's, tour her work, and switch them on again.
+
+    Args:
+        is_full: Also visit her other pages, and then those of a student and an administrator.
+    """
     window = open_window(school, "A", camera.size)
     await sign_in(school, window, "omar")
     shell = window.shell
@@ -50,20 +55,72 @@ async def after_school_screens(camera: Camera, school: DemoSchool) -> None:
     scenes = await _write_lesson(shell.session, course_id) + await _write_quizzes(shell.session, course_id)
     titles = ("The water cycle", "Rain diary", "Clouds quiz", "Snow quiz")
     scenes.append(("plan", Route("course", course_id), (*titles, WAITING)))
+    if is_full:
+        scenes += await _other_teacher_scenes(shell.session, course_id)
+    await _visit(camera, window, scenes)
+    notices = [each for each in window.status_bar.findChildren(StatusMessage) if each.isVisible()]
+    assert notices == [shell.status_banner], [each.text() for each in notices]
+
+    await window.shutdown()
+    window.close()
+    if is_full:
+        await _visit_as_others(camera, school, course_id)
+    for node in school.nodes[1:]:
+        await school.restart(node)
+    await wait_for_voters(school.nodes)
+
+
+async def _visit(camera: Camera, window: AppWindow, scenes: Scenes) -> None:
     missing = []
     for name, route, texts in scenes:
         await camera.capture_page(f"after-school-{name}", window, route)
         shown = _page_text(window).casefold()
         missing += [(name, text) for text in texts if text.casefold() not in shown]
     assert not missing, missing
-    notices = [each for each in window.status_bar.findChildren(StatusMessage) if each.isVisible()]
-    assert notices == [shell.status_banner], [each.text() for each in notices]
+    assert not [message for message in window.messages.history if message.is_problem]
 
-    await window.shutdown()
-    window.close()
-    for node in school.nodes[1:]:
-        await school.restart(node)
-    await wait_for_voters(school.nodes)
+
+def _scene(route: Route, *texts: str) -> tuple[str, Route, tuple[str, ...]]:
+    return route.name, route, texts
+
+
+async def _other_teacher_scenes(session: Session, course_id: int) -> Scenes:
+    items = {item.title: item for item in (await load_plan(session, course_id)).items}
+    page = items["The water cycle"]
+    diary_id = items["Rain diary"].record
+    quiz_id = items["Clouds quiz"].record
+    student_id = (await load_grading_list(session, assignment=diary_id)).rows[0].student
+    forms = ("new_page", "new_assignment", "new_quiz", "new_discussion")
+    general = ("instructor", "calendar", "courses", "attention", "staff_questions", "settings")
+    return [
+        _scene(Route("student_view", course_id), page.title),
+        _scene(Route("edit_page", course_id, item=page.plan_id)),
+        _scene(Route("read_status", page.record)),
+        _scene(Route("assignment_preview", diary_id), "Rain diary"),
+        _scene(Route("edit_coursework", diary_id), "Rain diary"),
+        _scene(Route("course_grades", course_id, item=student_id), "Rain diary"),
+        _scene(Route("student_page", student_id)),
+        *(_scene(Route(name, diary_id)) for name in ("live", "scripts")),
+        *(_scene(Route(name, quiz_id)) for name in ("written_answers", "unclear_marks")),
+        *(_scene(Route(name, course_id)) for name in ("attendance", "tutor")),
+        *(_scene(Route(name, course_id, item=Placement())) for name in forms),
+        *(_scene(Route(name)) for name in general),
+    ]
+
+
+async def _visit_as_others(camera: Camera, school: DemoSchool, course_id: int) -> None:
+    student = [Route(name) for name in ("student", "calendar", "grades", "questions")]
+    student += [Route(name, course_id) for name in ("ask", "practice", "course")]
+    office = ("administrator", "announcements", "people", "class_setup", "next_year", "transcripts")
+    upkeep = ("machines", "audit", "backup", "school_settings")
+    for username, routes in (("mia", student), ("ines", [Route(name) for name in office + upkeep])):
+        window = open_window(school, "A", camera.size)
+        await sign_in(school, window, username)
+        for route in routes:
+            await _visit(camera, window, [_scene(route)])
+            assert "Rain diary" not in _page_text(window), "only its author sees a waiting change"
+        await window.shutdown()
+        window.close()
 
 
 async def _create_course(session: Session) -> int:

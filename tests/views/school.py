@@ -103,7 +103,7 @@ def current_page(window: AppWindow) -> Page:
 
 async def sign_in(school: DemoSchool, window: AppWindow, username: str) -> None:
     """Sign in by the form, and wait until the window shows what any of the nodes had committed."""
-    index = max([(await machine.status()).commit for machine in school.nodes])
+    index = max([(await machine.status()).commit for machine in school.nodes if machine.is_alive])
     view = window.sign_in_view
     view.username.setText(username)
     view.passphrase.setText(get_demo_person(school, username).passphrase)

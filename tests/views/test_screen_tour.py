@@ -77,6 +77,18 @@ def test_the_tour_without_a_quorum_finds_everything_that_it_saved(school: DemoSc
     assert not inspector.problems, format_problems(inspector)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster")
+def test_the_pages_of_every_role_open_without_a_quorum(school: DemoSchool, run: Runner) -> None:
+    inspector = ElisionInspector(LARGE)
+    run(capture.after_school_screens(inspector, school, is_full=True), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
+    need_files = {"attachments", "revision", "returned", "version", "script"}
+    need_student_work = {"assignment", "attempt", "quiz_review", "quiz_question", "review_posts"}
+    need_terms = {"term_grades", "report_cards", "report_card"}
+    assert set(PAGES) - inspector.visited == need_files | need_student_work | need_terms
+
+
 def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner) -> None:
     """Simulate a 1366x768 display at 200% scale."""
     inspector = Inspector()
