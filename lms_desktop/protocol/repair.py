@@ -130,6 +130,7 @@ class AddBackupSeal(RepairRequest[LogSeal | None]):
     """Add a backup's verified header. Responds with the latest seal up to it whose log is complete."""
 
     seal: LogSeal
+    program: str = ""  # the version that made the backup
 
 
 class AddEntries(RepairRequest[None]):
@@ -207,6 +208,7 @@ class RepairPlan(Record):
         witness_keys: Those whose backups may also supply autosaves, whose times their authors do not sign.
         pending_kit: The printed ID of a recovery kit that is in its waiting period, and who printed it.
         other_heads: The heads of the backups to send with `AddUnprovenEntries`.
+        program: The version of the node, which derived `digest`.
     """
 
     action: RepairAction
@@ -228,6 +230,7 @@ class RepairPlan(Record):
     witness_keys: Annotated[tuple[Hash, ...], _LIST] = ()
     pending_kit: tuple[str, str] | None = None
     other_heads: Annotated[tuple[Hash, ...], _LIST] = ()
+    program: str = ""
 
 
 class PlanRepair(RepairRequest[RepairPlan]):

@@ -14,7 +14,6 @@ from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop import __version__
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader
@@ -184,7 +183,8 @@ class Repair:
     async def _add_log(self, path: Path) -> bool:
         """Send the entries of a backup that the pool lacks. Return whether its log is now complete."""
         header = self._backups[path]
-        request = steps.AddBackupSeal(self._token, LogSeal(header.index, header.head, header.machine_public))
+        seal = LogSeal(header.index, header.head, header.machine_public)
+        request = steps.AddBackupSeal(self._token, seal, header.program)
         known = await self._send(request)
         start = LogSeal(0, ZERO_HEAD)
         for after in dict.fromkeys([known or start, start]):  # `known` may be in another history.
@@ -239,7 +239,7 @@ class Repair:
             if header.machine_public not in plan.witness_keys:
                 continue
             if header.head == plan.history.head and header.digest not in (None, plan.digest):
-                if header.program == __version__:
+                if header.program == plan.program:
                     return [_(DAMAGED_STATE_WARNING)]
                 raise InvalidFileError(
                     _("This version of LMS Desktop cannot reproduce the records in this backup."),

@@ -72,10 +72,12 @@ class Pool:
 
     Attributes:
         storage, ledger: The branch that was replayed last. They become the machine's own in a new epoch.
+        programs: The version that made each backup, by its head.
     """
 
     def __init__(self, folder: Path, cluster_id: bytes, cancelled: threading.Event) -> None:
         self.folder = folder
+        self.programs: dict[bytes, str] = {}
         self._cancelled = cancelled
         self._verdicts: dict[LogSeal, History | None] = {}
         self._storage_keys: dict[bytes, dict[int, bytes]] = {}  # by head, then by machine
@@ -175,11 +177,19 @@ class Pool:
                 break
         storage.commit()
         if ledger.outdated:  # An older seal must not win because this release cannot read the newer one.
-            raise RepairError(translatable(Alarm.OUTDATED.message), hint=translatable(Alarm.OUTDATED.remedy))
+            raise self._outdated_error(head)
         invalid = ledger.first_unverified_erasure() or (None if ledger.head == head else ledger.applied + 1)
         sql = "SELECT head FROM branch JOIN entries USING (idx, head) WHERE idx >= ? AND is_erased"
         self._invalid_heads = {each for (each,) in self._db.execute(sql, (invalid,))}
         return invalid
+
+    def _outdated_error(self, head: bytes) -> RepairError:
+        hint = translatable(Alarm.OUTDATED.remedy)
+        if program := self.programs.get(head):
+            hint = translatable(
+                "Restore it with version {version}, which made it, or choose another backup.", version=program
+            )
+        return RepairError(translatable(Alarm.OUTDATED.message), hint=hint)
 
     def head_at_time(self, until_ms: int) -> bytes:
         """Return the head that the replayed branch had at a time. Raises `RepairError` before its start."""

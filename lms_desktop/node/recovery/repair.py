@@ -21,6 +21,7 @@ from typing import Any, Final
 from msgspec import Raw
 from msgspec.structs import replace
 
+from lms_desktop import __version__
 from lms_desktop.backup.format import MAX_CONTENT_BYTES, BackedUpChanges
 from lms_desktop.errors import translatable
 from lms_desktop.node.backup.waiting import offer_waiting_changes
@@ -212,6 +213,7 @@ class _Repair:
     async def _add_backup_seal(self, request: repair.AddBackupSeal) -> LogSeal | None:
         seal = replace(request.seal, announcement=None)
         self._search.add_seal(seal)
+        self._pool.programs[seal.head] = request.program
         complete = await self._run(self._pool.complete, [seal, *self._search.seals])
         return next((known for known in complete if known.index < seal.index or known == seal), None)
 
@@ -409,6 +411,7 @@ class _Repair:
             witness_keys=tuple(each.signing_public for each in witnesses),
             pending_kit=(pending.printed_id, pending.author_name) if pending else None,
             other_heads=self._other_heads([each.signing_public for each in members]),
+            program=__version__,
         )
 
     def _other_heads(self, member_keys: Sequence[bytes]) -> tuple[bytes, ...]:

@@ -202,7 +202,7 @@ def test_backup_without_a_registered_kit_still_needs_a_passphrase(
         with closing(create_demo_nodes(tmp_path / "new", ("N",))[0]) as node:
             node.start()
             await node.wait_until_ready()
-            with pytest.raises(SignInError, match="not registered when this backup was made"):
+            with pytest.raises(SignInError, match="not in effect in these records"):
                 await restore_latest(node, share, kit_of(classroom), "", username="")
             await restore_latest(node, share, kit_of(classroom), classroom.passphrase("ines"))
 
