@@ -69,8 +69,9 @@ async def resend_rejected(session: Session, rows: Sequence[RejectionRow]) -> Non
 
 async def _load(session: Session, row: RejectionRow) -> LostChange | None:
     """Return the decrypted command, or None if it has been erased."""
+    raw = await session.link.call(GetCommand(row.position))
     try:
-        envelope = Envelope.parse(await session.link.call(GetCommand(row.position)) or b"")
+        envelope = Envelope.parse(raw or b"")
     except InvalidDataError:
         return None
     change = held_changes.parse_logged_change(envelope, row.course, row.timestamp)

@@ -7,7 +7,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtCore import QDateTime
+from PySide6.QtCore import QDateTime, Qt
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
 
 from lms_desktop.client.link import Link
@@ -67,7 +67,7 @@ class RepairDialog(Dialog):
         self.username = named(QLineEdit(), "repair.username", _("Administrator username"))
         self.passphrase = dialogs.secret_field("repair.passphrase", _("Administrator passphrase"))
         self.go_back = check_box("repair.go_back", _("&Go back to a date, and undo everything after it"))
-        self.until = DateField("repair.until", _("Date and time"), "UTC", "yyyy-MM-dd HH:mm")
+        self.until = DateField("repair.until", _("Date and time"), "UTC", _("ddd d MMM yyyy, HH:mm"))
         self.until.setDateTime(QDateTime.currentDateTime())
         self.until.setEnabled(False)
         self.go_back.toggled.connect(self.until.setEnabled)
@@ -193,8 +193,8 @@ class RepairDialog(Dialog):
         assert self._repair is not None
         until_ms = None
         if self.go_back.isChecked():
-            until = datetime.fromisoformat(self.until.dateTime().toString("yyyy-MM-dd HH:mm"))
-            until_ms = int(until.replace(tzinfo=load_zone(history.zone)).timestamp() * 1000)
+            until = datetime.fromisoformat(self.until.dateTime().toString(Qt.DateFormat.ISODate))
+            until_ms = int(until.replace(second=0, tzinfo=load_zone(history.zone)).timestamp() * 1000)
         self.show_summary(await self._repair.prepare(history, until_ms))
 
     def show_summary(self, summary: RepairSummary) -> None:
