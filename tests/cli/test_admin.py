@@ -26,7 +26,7 @@ from tests.backup.fake_source import source_with_files
 school = source_with_files(2)
 for _ in range({NIGHTS}):
     school.next_day()
-admin.LedgerSource = lambda data, now_ms: school
+admin.LedgerSource = lambda data, now_ms, is_stopped: school
 sys.exit(admin.main(["backup", *sys.argv[1:]]))
 """
 """Runs `admin backup` against a fake ledger."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import itertools
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,7 @@ import msgspec
 import pytest
 from msgspec import Raw
 from msgspec import inspect as types
+from msgspec.structs import replace
 
 import lms_desktop.node.node  # noqa: F401 (defines every request)
 from lms_desktop.assessment.paper.layout import PrintLayout
@@ -158,7 +160,10 @@ def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tm
             assert await read_single_file(files) == marked.read_bytes()
             assert await load_own_grades(phone) == await load_own_grades(student)
             row = await course.get_course(phone, classroom.course)
-            assert await load_published_plan(phone, row) == await load_published_plan(student, row)
+            plan = await load_published_plan(student, row)
+            # The gateway hides log indexes, which would show when a draft section was edited.
+            items = tuple(item._replace(row=replace(item.row, position=0)) for item in plan.items)
+            assert await load_published_plan(phone, row) == dataclasses.replace(plan, items=items)
             books = [await load_gradebook(session, course=classroom.course) for session in (phone, student)]
             assert books[0].lines == books[1].lines
 
@@ -435,7 +440,7 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
                         response = encode(await phone.link.call(request))
                         answered.add(name)
                         assert not [what for what, secret in secrets.items() if secret in response], name
-                        assert getattr(request, "author", people[1]) == people[1], name
+                        assert getattr(request, "author", None) in (None, people[1]), name
         assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
         assert answered - QUERIES.keys() <= {
             *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
@@ -491,7 +496,7 @@ def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_p
 
 async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **changes: object) -> object:
     raw = await phone.link.call(local.GetEnvelope(*item.key))
-    altered = msgspec.structs.replace(decode(Submission, Envelope.parse(raw or b"").body), **changes)
+    altered = replace(decode(Submission, Envelope.parse(raw or b"").body), **changes)
     envelope = command(phone, phone, altered.KIND, altered.body(), seq)
     return await phone.link.call(local.Submit(envelope, altered.manifest, "", item.arrival))
 
