@@ -243,7 +243,11 @@ def find_elided_titles(root: QWidget) -> list[str]:
         if label.isVisible() and label.text() != label.full_text
     ]
     for table in root.findChildren(Table):
-        columns = [column for column in range(len(table.rows.columns)) if table.isVisible()]
+        columns = [  # A minor column is hidden for lack of room, and any other because it does not apply.
+            number
+            for number, column in enumerate(table.rows.columns)
+            if table.isVisible() and (column.minor or not table.isColumnHidden(number))
+        ]
         for row, column in product(range(min(table.rows.rowCount(), MEASURED_ROWS)), columns):
             index = table.rows.index(row, column)
             padding = CELL_EXTRA_WIDTH if index.data(TONE_ROLE) is not None else 2 * PADDING
