@@ -19,7 +19,7 @@ from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.gradebook.reports import _sign_line, create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading.grade_csv import export_grades, preview_import
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -219,8 +219,9 @@ def test_only_an_unchanged_report_from_a_current_instructor_verifies(
         return verify.main([str(path), "--data", str(node.data)])
 
     async def report_by(session: Session) -> bytes:
+        """Sign the instructor's grades with any key, as a modified app could."""
         book = await load(classroom)
-        return await create_report(session, book, book.lines[0])
+        return await _sign_line(session, book, book.lines[0])
 
     asyncio.run(seed_gradebook(classroom.instructor, classroom.course, [mia.person.number]))
     report = asyncio.run(report_by(classroom.instructor))
