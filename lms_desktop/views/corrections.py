@@ -219,7 +219,6 @@ class CorrectionDialog(Dialog):
                 if note:
                     notes.append(f"{card.copy.name}: {note}")
             card.show_copy(await load_copy(session, self._correction, card.copy.course))
-        self.update_tab_order()
         if failed:
             raise InvalidInputError(_("Not corrected in {courses}.").format(courses=", ".join(failed)))
         if await session.uncommitted_ids():

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QAbstractScrollArea, QDialog, QWidget
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import tab_order
 from tests.screens import capture
 from tests.views.accessibility import apply_layouts, find_accessibility_problems, find_clipped_widgets
 from tests.views.barrier import LAYOUT_DEPTH

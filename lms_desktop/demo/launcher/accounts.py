@@ -53,7 +53,6 @@ class DemoAccountsDialog(Dialog):
         self.add(self.table, self._note)
         copy = button(_("Copy &passphrase"), "accounts.copy", icon_name="copy", on_click=self._copy)
         self.footer.insertWidget(0, copy)
-        self.update_tab_order()
 
     def submit(self) -> None:
         """Open the selected account's window."""

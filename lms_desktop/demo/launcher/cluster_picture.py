@@ -27,7 +27,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.theme import theme
 
 ROW_HEIGHT: Final = 70
@@ -67,7 +67,6 @@ class ClusterPicture(Card):
         self.events.setMinimumHeight(MAX_EVENTS * self.fontMetrics().lineSpacing() + 4)
         for text in (self.latest_change, self.events):
             text.setAlignment(Qt.AlignmentFlag.AlignTop)
-            make_reachable(text)
         legend = _("Each box is an entry in the school's log. Its colour changes with each election.")
         self.body.addLayout(hbox(label(_("Three computers, no server"), "section"), None, self.term))
         self.body.addWidget(self.headline)

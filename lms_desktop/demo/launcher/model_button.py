@@ -19,7 +19,7 @@ from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.models import ModelOption, ModelProgress, needs_fallback_consent
 from lms_desktop.views.widgets.common import Card, button, hbox, label, named, relabel, restyle
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
 
 PROGRESS_STEPS: Final = 1000
@@ -52,7 +52,6 @@ class ModelCard(Card):
             icon_name="download",
             on_click=self._on_encoder_click,
         )
-        make_reachable(self.text)
         self.button = button("", "model.add", icon_name="download", on_click=self._on_click)
         self.bar = named(QProgressBar(), "model.progress", _("Download progress"))
         self.bar.setTextVisible(False)

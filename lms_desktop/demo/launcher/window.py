@@ -27,10 +27,10 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.views.shell.window import MAX_DECORATION_SIZE
 from lms_desktop.views.widgets.common import ScrollPage, button, hbox, label, named, restyle, vbox
 from lms_desktop.views.widgets.dialogs import set_default_folder
-from lms_desktop.views.widgets.focus import bring_to_front
+from lms_desktop.views.widgets.focus import bring_to_front, focus_next
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
 from lms_desktop.views.widgets.theme import theme
 
@@ -74,7 +74,6 @@ class DemoLauncherWindow(QWidget):
         self._seed_step = ""  # empty unless the school is being created
         self.watcher = ClusterWatcher(school.nodes)
         self.status = label("", "muted", wrap=True)
-        make_reachable(self.status)
         self.progress = named(QProgressBar(), "launcher.progress", _("Setting up the school"))
         self.progress.setRange(0, 0)
         self.progress.setTextVisible(False)
@@ -323,6 +322,9 @@ class DemoLauncherWindow(QWidget):
             self._poll_soon()
         else:
             await self.school.restart(node)
+
+    def focusNextPrevChild(self, forward: bool) -> bool:
+        return focus_next(self, forward)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)

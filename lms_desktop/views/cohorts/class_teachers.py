@@ -42,7 +42,6 @@ class _CardReadersDialog(Dialog):
     async def finish_loading(self, course_ids: Sequence[int]) -> None:
         self._key_field.setVisible(await api.needs_recovery_key(self.context.session, course_ids))
         self.submit_button.setEnabled(True)
-        self.update_tab_order()
         self.fit_to_content()
 
 

@@ -163,7 +163,6 @@ class CorrectDatesDialog(Dialog):
         title = _("Correct {name}'s dates").format(name=member.name)
         super().__init__(parent, "correct_dates", title, _("&Save"), context.messages, risk="visible")
         periods = _PeriodsField(context.zone, member.days)
-        periods.rows_changed.connect(self.update_tab_order)
         periods.rows_changed.connect(self.fit_to_content)
         hint = _(
             "Lessons and missing work count only between these dates, so totals may change. Correcting "
@@ -182,7 +181,3 @@ class CorrectDatesDialog(Dialog):
 
         self.on_submit = save
         FormAutosave(self, context, f"{owner}/{member.student}")
-
-    def open(self) -> None:
-        super().open()
-        self.update_tab_order()  # It only orders visible widgets.

@@ -241,8 +241,6 @@ class MaterialFilesDialog(PublishDialog):
             size_label = label(size, "small")
             size_label.setMinimumWidth(SIZE_LABEL_WIDTH)
             self._rows.addLayout(hbox(self._titles[-1], size_label, remove_button, stretch=0))
-            self.setTabOrder(remove_button, self.solutions.assignment)
-            self.setTabOrder(self.solutions.assignment, self.solutions.allow_tutor)
         self._list.setVisible(bool(self._materials))
         self._update_buttons()
         self._update_notes()

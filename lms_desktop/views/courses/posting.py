@@ -29,13 +29,13 @@ from lms_desktop.views.widgets.common import (
     label,
     plain_tooltip,
     relabel,
-    scroll_into_view,
     set_visible,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.due_date_edit import OptionalDueDateEdit, PublishTimeField
+from lms_desktop.views.widgets.focus import scroll_into_view
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 INDENT = 28  # pixels from the edge of a check box to its text
@@ -175,8 +175,6 @@ class OtherCoursesField(QWidget):
     async def load(self) -> None:
         """Load and list the courses."""
         self.set_courses(await list_courses(self._context.session))
-        if isinstance(dialog := self.window(), Dialog):
-            dialog.update_tab_order()
 
     def set_courses(self, courses: Iterable[CourseRow]) -> None:
         """List those of `courses` to which the user can post."""
@@ -238,7 +236,6 @@ class PostDialog(Dialog):
         courses = await list_courses(self._session, archived=True)
         self._field.set_courses(row for row in courses if row.course in wanted or not row.archived)
         self._field.select(targets)
-        self.update_tab_order()
         if wanted - self._field.choices.keys():
             self.messages.warning(_("You no longer teach one of the selected courses, so it was left out."))
         if not self._field.choices:

@@ -349,7 +349,6 @@ class QuizSettingsForm(SettingsFields):
         column = cast(QBoxLayout, self.layout())
         column.insertWidget(0, medium)
         column.addWidget(self._notice)
-        medium.stackUnder(self.limits)  # `tab_order` follows the order of children
         if self._is_published:
             for field in (self._medium, *(self.flags[name] for name in FIXED_SETTINGS)):
                 field.setEnabled(False)

@@ -316,8 +316,6 @@ class CourseworkPage(Page):
             self._notices.addWidget(results.unscored)
             self._actions.addWidget(results.release)
             results.release.setVisible(not _is_practice(work))
-            results.release.stackUnder(self._more)  # `tab_order` follows the order of children
-            results.status.stackUnder(self.tabs)
 
     def _build_posts_tab(self, work: Coursework) -> None:
         if self.discussion is not None:

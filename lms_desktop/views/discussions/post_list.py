@@ -41,7 +41,6 @@ class TopicPostList(QWidget):
         for index, (post, state) in enumerate(wanted.items()):
             if post not in self.cards:
                 self.cards[post] = self._insert(index, state)
-            self.cards[post].raise_()  # `tab_order` follows the order of children
 
     def _insert(self, index: int, state: PostCardState) -> TopicPostCard:
         card = TopicPostCard(state, self._actions)

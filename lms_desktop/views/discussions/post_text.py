@@ -11,7 +11,7 @@ from lms_desktop.documents.text_direction import apply_directions
 from lms_desktop.text.bidi import strip_isolates
 from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named
-from lms_desktop.views.widgets.screen_reader import make_reachable
+from lms_desktop.views.widgets.screen_reader import keep_caret
 
 PREVIEW_LINES: Final = 12
 PREVIEW_CHARACTERS: Final = 1_200
@@ -39,7 +39,7 @@ class PostText(QTextEdit):
         self.setVerticalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
-        make_reachable(self)
+        keep_caret(self)
         policy = QSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
         policy.setHeightForWidth(True)
         self.setSizePolicy(policy)

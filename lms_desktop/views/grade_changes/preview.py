@@ -68,8 +68,6 @@ class ChangesTable(QWidget):
             self._box.addWidget(table)
             table.show()
         self.setVisible(bool(changes))
-        if changes and isinstance(dialog := self.window(), Dialog):
-            dialog.update_tab_order()
 
     async def preview(self, context: PageContext, course: int, *edits: Edit) -> None:
         """Show the result of `preview_changes`."""

@@ -151,7 +151,6 @@ class AcceptGradesDialog(Dialog):
             self._extra_time = check_box("transfer.extra_time", text, checked=True)
             self.add(self._extra_time)
         self.submit_button.setEnabled(True)
-        self.update_tab_order()
         FormAutosave(self, self._context, str(self._offer.offer))
 
     async def _accept(self) -> None:

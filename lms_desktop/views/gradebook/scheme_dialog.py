@@ -170,7 +170,6 @@ class CategoriesEditor(QWidget):
     def _set_inputs(self, inputs: Sequence[CategoryInput]) -> None:
         clear_layout(self._rows)
         self._fields = []
-        previous: QWidget = self.weighted
         for number, (name, weight, drop) in enumerate(inputs):
             prefix = f"scheme.category.{number}"
             row = _CategoryFields(
@@ -188,9 +187,6 @@ class CategoriesEditor(QWidget):
             remove.setEnabled(len(inputs) > 1)
             self._rows.addLayout(hbox(*row, remove, stretch=0))
             self._fields.append(row)
-            for field in (*row, remove):
-                self.setTabOrder(previous, field)
-                previous = field
         self._add.setEnabled(len(inputs) < MAX_CATEGORIES)
         self._on_change()
 

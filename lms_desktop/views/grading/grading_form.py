@@ -42,12 +42,12 @@ from lms_desktop.views.widgets.common import (
     relabel,
     reserve_space,
     restyle,
-    scroll_into_view,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.focus import scroll_into_view
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 REQUEST_PREVIEW_LENGTH = 240
@@ -173,7 +173,6 @@ class GradingForm(QWidget):
     def set_name_button(self, name_button: QWidget) -> None:
         """Put a button in front of the student's name."""
         self._heading.insertWidget(0, name_button)
-        name_button.lower()  # `tab_order` follows the order of children
 
     def _create_feedback_area(self) -> QWidget:
         """Build the feedback field, with the error banner for the points above it.

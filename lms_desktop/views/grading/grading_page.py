@@ -236,7 +236,6 @@ class GradingPage(Page):
             self._script_notices,
         ):
             self.form.details.body.insertWidget(0, notice)
-            notice.lower()  # `tab_order` follows the order of children
         self._viewer = vbox(self._files_pane)
         return wrap_layout(vbox(wrap_layout(self._viewer), self.form.details, gap=6, stretch=0))
 

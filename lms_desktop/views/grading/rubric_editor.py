@@ -50,7 +50,6 @@ from lms_desktop.views.widgets.common import (
     icon_button,
     label,
     named,
-    scroll_into_view,
     vbox,
     wrap_layout,
 )
@@ -63,6 +62,7 @@ from lms_desktop.views.widgets.dialogs import (
     line_edit,
 )
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.focus import scroll_into_view
 
 KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
 """The label of each kind of rubric criterion, in the order of `CriterionKind`."""

@@ -34,11 +34,11 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     reserve_space,
-    scroll_into_view,
     set_visible,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import line_edit
+from lms_desktop.views.widgets.focus import scroll_into_view
 
 MAX_KEY = 9
 

@@ -97,7 +97,6 @@ class HelpDialog(Dialog):
         find = icon_button("search", "help.search", _("Find in this document"), find_bar.open_bar)
         for control in (self._back, contents, find):
             self.header.addWidget(control)
-            control.stackUnder(self._form)  # `tab_order` follows the order of children
         if current_language() != "en":
             self.footer.insertWidget(0, label(_("The guides are in English."), "muted"))
         self.add(find_bar)
@@ -127,4 +126,3 @@ class HelpDialog(Dialog):
         self.topic = topic
         self.error_banner.set_message("")
         self._back.setEnabled(bool(self._history))
-        self.update_tab_order()

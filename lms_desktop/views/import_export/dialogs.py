@@ -72,7 +72,6 @@ class _CourseFileDialog(Dialog):
         self.preview.set_rows(report.rows)
         self.preview.setVisible(bool(report.rows))
         self.submit_button.setEnabled(True)
-        self.update_tab_order()
         self.fit_to_content()
 
     def show_error(self, error: Exception) -> bool:
@@ -199,7 +198,6 @@ class CourseImportDialog(_CourseFileDialog):
         self._picker.set_choices(choices)
         self._picker.show()
         self._picker.search.setFocus()
-        self.update_tab_order()
         self.fit_to_content()
         chosen = await self._choice
         self._picker.hide()

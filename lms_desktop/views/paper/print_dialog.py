@@ -208,7 +208,6 @@ class PrintTestDialog(Dialog):
         self.viewer.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - CHROME_HEIGHT))
         self._save = button(_("&Save as PDF ..."), "print_test.save", on_click=self._choose_destination)
         self.footer.insertWidget(self.footer.indexOf(self.submit_button), self._save)
-        self._save.stackUnder(self.submit_button)  # `tab_order` follows the order of children
         self._runs = button(_("&Earlier runs ..."), "print_test.runs", kind="quiet", on_click=self._list_runs)
         self._progress = named(QProgressBar(textVisible=False), "print_test.progress", _("Progress"))
         self._status = label("", "muted", wrap=True)

@@ -51,7 +51,6 @@ class HandOverDialog(Dialog):
         self._earlier_key_field.hide()
         self.add_pinned(self._earlier_key_field)
         self.add_pinned(self._key_field)
-        self._key_field.stackUnder(self._earlier_key_field)
         self.add_status(self._progress)
         self.submit_button.setEnabled(False)
         self.on_submit = self._hand_over
@@ -82,7 +81,6 @@ class HandOverDialog(Dialog):
         self._key_field.setVisible(needs_key or was_kit_replaced)
         self._earlier_key_field.setVisible(was_kit_replaced)
         self.submit_button.setEnabled(True)
-        self.update_tab_order()
         self.fit_to_content()
 
     def _add_course(self, course: api.HandOverCourse, people: Sequence[PersonRow]) -> None:

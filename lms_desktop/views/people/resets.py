@@ -51,7 +51,6 @@ async def _add_recent_changes(dialog: Dialog, context: PageContext, person: Acco
     table.fit_to_rows(4)
     hint = _("These stay in effect. If the account was misused, undo those that you do not recognise.")
     dialog.add(form_field(title, table, hint))
-    dialog.update_tab_order()
 
 
 class ResetPassphrasesDialog(Dialog):

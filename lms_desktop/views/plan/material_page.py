@@ -95,8 +95,6 @@ class MaterialPage(FilesPage):
         header = wrap_layout(hbox(self._title, media_tools, self._page_tools, self._edit, stretch=0))
         self.body.insertWidget(0, header)
         self.body.insertWidget(1, self._page, 1)
-        for widget in (self._page, header):
-            widget.lower()  # tab order follows stacking order
         self.body.addWidget(self._link, 1)
         self.body.addWidget(self._steps)
         self.body.setContentsMargins(20, 4, 20, 6)

@@ -5,7 +5,7 @@ from contextlib import suppress
 from itertools import groupby
 
 import msgspec
-from PySide6.QtCore import Qt, QTimer
+from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QWidget
 
@@ -84,10 +84,6 @@ class RunDialog(Dialog):
         elif self._end.isEnabled():
             self._send(f"{self._input.text()}\n")
 
-    def focusNextPrevChild(self, forward: bool) -> bool:
-        self.update_tab_order()
-        return super().focusNextPrevChild(forward)
-
     async def _execute(self) -> None:
         self._output.files = self._files = await self._read()
         names = sorted(filter(is_program, self._files))
@@ -144,7 +140,6 @@ class RunDialog(Dialog):
 
     async def _show_source(self, name: str, line: int) -> None:
         await self._source.show_file(name, self._files[name])
-        QTimer.singleShot(0, self, self.update_tab_order)  # The event loop shows the new buttons.
         view = self._source.view
         if isinstance(view, TextView) and 0 < line <= view.blockCount():
             cursor = QTextCursor(view.document().findBlockByNumber(line - 1))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
-from PySide6.QtCore import Qt, QTimer, Signal
+from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
@@ -77,14 +77,13 @@ from lms_desktop.views.widgets.common import (
     named,
     relabel,
     restyle,
-    scroll_into_view,
     set_visible,
     shortcut,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS, request_help
-from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
+from lms_desktop.views.widgets.focus import recover_lost_focus
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
 from lms_desktop.views.widgets.preferences import Preferences
@@ -479,20 +478,6 @@ class Shell(QWidget):
             self.page.setFocus()
         self._menu.setVisible(narrow and self._exam.route is None)
         self.sidebar.setVisible(shown)
-
-    def focusNextPrevChild(self, forward: bool) -> bool:
-        if self.recover_focus():
-            return True
-        current = self.window().focusWidget()
-        order = list(tab_order(self.window(), current))  # includes the toasts
-        if not order:
-            return False
-        index = order.index(current) if current in order else -1 if forward else 0
-        reason = Qt.FocusReason.TabFocusReason if forward else Qt.FocusReason.BacktabFocusReason
-        target = order[(index + (1 if forward else -1)) % len(order)]
-        target.setFocus(reason)
-        scroll_into_view(self, target)
-        return True
 
     # Refreshing
 

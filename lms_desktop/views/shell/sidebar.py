@@ -266,7 +266,6 @@ class Sidebar(QFrame):
         for section in sections:
             self._sections.removeWidget(section)
             self._sections.addWidget(section)
-        sections[0].stackUnder(sections[1])  # sets the tab order
         self._expand_school(is_expanded=not self._are_courses_first)
 
     def _add_section(self, title: str, courses: Sequence[CourseRow], icon_name: str) -> None:

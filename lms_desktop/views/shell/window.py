@@ -38,6 +38,7 @@ from lms_desktop.views.widgets.dialogs import (
     suspend_dialog,
     was_suspended,
 )
+from lms_desktop.views.widgets.focus import focus_next
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.status_bar import StatusBar, StatusMessage
@@ -172,10 +173,9 @@ class AppWindow(QWidget):
             self.shell.recover_focus()
 
     def focusNextPrevChild(self, forward: bool) -> bool:
-        """Cycle Tab through the whole window while a user is signed in."""
-        if self.shell is not None and self.shell.isVisible():
-            return self.shell.focusNextPrevChild(forward)
-        return super().focusNextPrevChild(forward)
+        if self.shell is not None and self.shell.isVisible() and self.shell.recover_focus():
+            return True
+        return focus_next(self, forward)
 
     def start(self, link: NodeClient) -> None:
         """Ask the node for this machine's setup stage in the background, then show the matching view."""

@@ -31,12 +31,12 @@ from lms_desktop.views.widgets.common import (
     named,
     relabel,
     restyle,
-    scroll_into_view,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.direction import PlainTextEdit
+from lms_desktop.views.widgets.focus import scroll_into_view
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 COMMIT_TIMEOUT_S = 600.0
@@ -231,7 +231,6 @@ class SubmitPanel(Card):
         last = self._actions if in_workspace else self.workspace
         self.body.removeWidget(last)
         self.body.addWidget(last)
-        last.raise_()  # `tab_order` follows the order of children
         self._title.setText(_idle_title(details))
         relabel(self.resubmit_button, _("Upload files instead") if in_workspace else _("&Resubmit"))
         restyle(self.resubmit_button, kind="link" if in_workspace else "")

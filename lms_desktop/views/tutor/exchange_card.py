@@ -318,7 +318,6 @@ class ExchangeCard(QFrame):
         ):
             clear_layout(self._footer)
             self._show_footer(state)
-            self._pages.raise_()  # Tab follows the order of the children.
             self._show_explain(state)
         if state.generated_text:
             self._place_generated(state.is_supported)
@@ -330,7 +329,6 @@ class ExchangeCard(QFrame):
             layout = cast(QBoxLayout, self.layout())
             layout.removeWidget(self._generated)
             layout.insertWidget(layout.indexOf(self._footer) if is_supported else -1, self._generated)
-        (self._pages if is_supported else self._generated).raise_()
 
     def _has_changed(self, part: str, value: Any) -> bool:
         if self._rendered.get(part, self) == value:
@@ -479,7 +477,6 @@ class ExchangeCard(QFrame):
             name = f"{self.objectName()}.explain"
             self._explain.addWidget(button(_("Explain"), name, on_click=partial(retry, state)))
             self._explain.addWidget(label(_(DEFERRED_MESSAGE), "small", wrap=True), 1)
-            self._explain_row.raise_()
 
     def _show_footer(self, state: ExchangeState) -> None:
         if state.problem:

@@ -11,7 +11,6 @@ from lms_desktop.documents.preview.content import Markup, RichText
 from lms_desktop.documents.preview.sanitizer import render_message
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import named
-from lms_desktop.views.widgets.screen_reader import make_reachable
 
 FOCUS_LINE_PX = 2
 PREFERRED_WIDTH = 400
@@ -31,7 +30,6 @@ class RichTextLabel(RichTextView):
         self.setFrameShape(QFrame.Shape.NoFrame)
         self.setVerticalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
-        make_reachable(self)
         policy = QSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
         policy.setHeightForWidth(True)
         self.setSizePolicy(policy)

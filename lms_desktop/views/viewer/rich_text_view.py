@@ -67,7 +67,7 @@ from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_po
 from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import find_ancestor, named, plain_tooltip
-from lms_desktop.views.widgets.screen_reader import announce
+from lms_desktop.views.widgets.screen_reader import announce, keep_caret
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme
 
@@ -107,10 +107,7 @@ class RichTextView(QTextBrowser):
         self._loading = LatestTask(self)
         named(self, f"{area}.rich", _("File contents"))
         self.setOpenLinks(False)
-        if QAccessible.isActive():  # screen readers follow the caret
-            self.setTextInteractionFlags(
-                self.textInteractionFlags() | Qt.TextInteractionFlag.TextSelectableByKeyboard
-            )
+        keep_caret(self)
         self.anchorClicked.connect(self._on_link_clicked)
         self.highlighted.connect(
             lambda url: self.setToolTip(plain_tooltip(ITEM_URL.sub("", url.toDisplayString())))

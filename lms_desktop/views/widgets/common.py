@@ -33,7 +33,7 @@ from shiboken6 import isValid
 from lms_desktop.views.widgets.direction import SelectableLabel, logical_margins
 from lms_desktop.views.widgets.focus import release_focus
 from lms_desktop.views.widgets.icons import IconLabel, icon
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.screen_reader import announce
 
 ANCHOR_MARGIN = 8  # pixels above an anchored widget
 TONE_ICONS = {"success": "check-circle", "warning": "alert", "danger": "error"}
@@ -81,8 +81,6 @@ def label(
     if wrap:
         widget.setWordWrap(True)
         widget.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Minimum)
-    if selectable or tone == "danger":
-        make_reachable(widget)
     return widget
 
 
@@ -98,6 +96,7 @@ class ElidedLabel(QLabel):
     def set_full_text(self, text: str) -> None:
         """Set the text, eliding it if necessary."""
         self.full_text = text
+        self.setAccessibleName(text)
         self._elide()
         self.updateGeometry()
 
@@ -390,7 +389,6 @@ class Banner(QFrame):
         self.setProperty("role", "banner")
         self._icon = IconLabel("info", "accent", 18)
         self._text = self._create_label()
-        make_reachable(self._text)
         actions = [action] if action else []
         self._row = hbox(self._icon, self._text, *actions, gap=10, margins=self.MARGINS, stretch=1)
         self.setLayout(self._row)
@@ -431,7 +429,6 @@ class EmptyState(QWidget):
         self.message = label(message, "muted", wrap=True)
         for text in (self.title, self.message):
             text.setAlignment(Qt.AlignmentFlag.AlignCenter)
-            make_reachable(text)
         if icon_name == "alert":
             announce(self, f"{title} {message}")
         self.message.setMaximumWidth(440)
@@ -546,13 +543,6 @@ class FillScrollArea(FramelessScrollArea):
         needs_vertical = minimum.height() > available.height() - (bar if needs_horizontal else 0)
         available -= QSize(bar if needs_vertical else 0, bar if needs_horizontal else 0)
         inner.resize(available.expandedTo(minimum))
-
-
-def scroll_into_view(root: QWidget, widget: QWidget) -> None:
-    """Scroll every enclosing scroll area under `root` so that `widget` is visible."""
-    for prefix in root.findChildren(QScrollArea):
-        if prefix.isAncestorOf(widget):
-            prefix.ensureWidgetVisible(widget)
 
 
 def shortcut(owner: QWidget, keys: str, action: Callable[[], Any], *, inside: bool = False) -> QShortcut:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
-from itertools import pairwise
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, Protocol, cast
 
@@ -50,8 +49,9 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.date_field import DateField, check_dates
 from lms_desktop.views.widgets.direction import PlainTextEdit
-from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
+from lms_desktop.views.widgets.focus import focus_next, recover_lost_focus
 from lms_desktop.views.widgets.notifications import Notifier, describe_error
+from lms_desktop.views.widgets.reading_order import controls
 from lms_desktop.views.widgets.tasks import TaskScope
 
 EDIT_SIGNALS = (
@@ -251,13 +251,11 @@ class Dialog(QDialog):
         """Add a control that stays in view, above the buttons, when the body scrolls."""
         layout = cast(QBoxLayout, self.layout())
         layout.insertWidget(layout.indexOf(self._form) + 1, widget)
-        widget.stackUnder(self.cancel_button)  # `tab_order` follows the order of children
 
     def add_status(self, *widgets: QWidget) -> None:
         """Add widgets that come and go, such as a progress bar, where they move no control."""
         for widget in widgets:
             self._messages.box.insertWidget(self._messages.box.indexOf(self.error_banner), widget)
-            widget.stackUnder(self.error_banner)
 
     def _place_messages(self) -> None:
         """Make room for the messages below the buttons if possible, and otherwise above them."""
@@ -320,25 +318,20 @@ class Dialog(QDialog):
         return handled
 
     def _first_field(self) -> QWidget:
-        return next(tab_order(self._form, None), self if self._needs_explicit_submit else self.submit_button)
+        return next(controls(self._form), self if self._needs_explicit_submit else self.submit_button)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """If the action is risky, make an unhandled Enter move to the next field instead of submitting."""
         if self._needs_explicit_submit and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             focused = self.focusWidget()
-            fields = list(tab_order(self._form, focused))
+            fields = list(controls(self._form, focused))
             if focused in fields[:-1]:
                 fields[fields.index(focused) + 1].setFocus(Qt.FocusReason.TabFocusReason)
             return
         super().keyPressEvent(event)
 
-    def update_tab_order(self) -> None:
-        """Follow the layout, because Qt puts widgets that were added later after the buttons."""
-        for first, second in pairwise(tab_order(self, None)):
-            self.setTabOrder(first, second)
-
     def focusNextPrevChild(self, forward: bool) -> bool:
-        return recover_lost_focus(self, self) or super().focusNextPrevChild(forward)
+        return recover_lost_focus(self, self) or focus_next(self, forward)
 
     def changeEvent(self, event: QEvent) -> None:
         super().changeEvent(event)

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QLabel, QPlainTextEdit, QStyle, QStyledItemDelegat
 
 from lms_desktop.text.bidi import has_right_to_left, is_paragraph_rtl, is_phrase_rtl, isolate, strip_isolates
 from lms_desktop.views.widgets.mnemonics import MnemonicStyle
+from lms_desktop.views.widgets.screen_reader import keep_caret
 
 _FORCE_LTR = Qt.TextFlag.TextForceLeftToRight.value
 _FORCE_RTL = Qt.TextFlag.TextForceRightToLeft.value
@@ -81,6 +82,10 @@ class PlainTextEdit(QPlainTextEdit):
         super().__init__(text)
         self.document().contentsChanged.connect(self._align)
         self._align()
+
+    def setReadOnly(self, read_only: bool) -> None:
+        super().setReadOnly(read_only)
+        keep_caret(self)
 
     def _align(self) -> None:
         is_rtl = is_phrase_rtl(self.toPlainText()[:_SAMPLE_CHARS], in_rtl=self.isRightToLeft())

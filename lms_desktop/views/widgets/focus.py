@@ -1,26 +1,25 @@
-"""Keyboard focus: tab order, and recovery when the focused widget is removed or disabled.
+"""Keyboard focus: moving it with Tab, and recovering it when the focused widget is removed or disabled.
 
 By default Qt would move the focus to the window's navigation, where the next Enter leaves the page.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
 from PySide6.QtCore import Qt, QTimer
+from PySide6.QtGui import QAccessible
 from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractItemView,
-    QAbstractSpinBox,
-    QComboBox,
     QLineEdit,
-    QSplitter,
-    QTabWidget,
+    QScrollArea,
     QWidget,
 )
 from shiboken6 import isValid
+
+from lms_desktop.views.widgets.reading_order import children_in_reading_order, controls, tab_order
 
 FOCUS_SCOPE_PROPERTY = "focus_home"
 """Qt property that marks a container, such as a page, within which lost focus is recovered."""
@@ -113,7 +112,7 @@ def _nearest(lost: _LostFocus) -> QWidget | None:
     before = None
     for parent, index in lost.ancestry:
         if isValid(parent) and parent.isVisible():
-            order = list(tab_order(parent, None))
+            order = list(controls(parent))
             lists = (widget for widget in order if isinstance(widget, QAbstractItemView))
             after = (widget for widget in order if _index_in(parent, widget) >= index)
             candidate = next(lists, None) or next(after, None)
@@ -129,36 +128,37 @@ def _index_in(parent: QWidget, widget: QWidget) -> int:
     return children_in_reading_order(parent).index(widget)
 
 
-COMPOSITE_WIDGETS = (QAbstractSpinBox, QComboBox)
-"""Widgets that are a single tab stop, because their inner editor forwards the focus to them."""
+def focus_next(window: QWidget, forward: bool) -> bool:
+    """Move the focus to a window's next or previous tab stop, and return whether there is one.
 
-
-def tab_order(root: QWidget, focused: QWidget | None) -> Iterator[QWidget]:
-    """Yield the tab stops under `root`, always including `focused`, in widget tree order.
-
-    Qt uses creation order, which would put widgets created during loading last. Focus proxies are recognised
-    by class. Do not call `focusProxy()` or `nextInFocusChain()`: Shiboken treats the result as a parent, and
-    the garbage collector may then free part of the window.
+    Every window's `focusNextPrevChild` calls this. Qt's own order is that in which widgets were created.
     """
-    for child in children_in_reading_order(root):
-        if child.isVisible() and not child.isWindow():
-            reachable = child.focusPolicy() & Qt.FocusPolicy.TabFocus and child.isEnabled()
-            if child is focused or (reachable and not isinstance(child, QTabWidget)):
-                yield child
-            if not isinstance(child, COMPOSITE_WIDGETS):
-                yield from tab_order(child, focused)
+    current = window.focusWidget()
+    order = list(tab_order(window, current))
+    if not forward:
+        order.reverse()
+    start = order.index(current) + 1 if current in order else 0
+    for target in order[start:] + order[:start]:
+        target.setFocus(Qt.FocusReason.TabFocusReason if forward else Qt.FocusReason.BacktabFocusReason)
+        if window.focusWidget() is not current:  # A container may have passed the focus straight back.
+            scroll_into_view(window, target)
+            break
+    return bool(order)
 
 
-def children_in_reading_order(root: QWidget) -> list[QWidget]:
-    """Return the child widgets, with a tab bar before its pages and splitter panes from left to right."""
-    children = [child for child in root.children() if isinstance(child, QWidget)]
-    if isinstance(root, QTabWidget):
-        first = [root.tabBar()]
-    elif isinstance(root, QSplitter):
-        first = [root.widget(number) for number in range(root.count())]
-    else:
-        return children
-    return [*first, *(child for child in children if child not in first)]
+def read_aloud(widget: QWidget) -> None:
+    """If a screen reader is running, move the focus to a text or to a container's first tab stop."""
+    if QAccessible.isActive():
+        stops = tab_order(widget.window(), None)
+        target = next((stop for stop in stops if widget.isAncestorOf(stop)), widget)
+        target.setFocus()
+
+
+def scroll_into_view(root: QWidget, widget: QWidget) -> None:
+    """Scroll every enclosing scroll area under `root` so that `widget` is visible."""
+    for area in root.findChildren(QScrollArea):
+        if area.isAncestorOf(widget):
+            area.ensureWidgetVisible(widget)
 
 
 def bring_to_front(window: QWidget) -> None:

@@ -111,7 +111,6 @@ class LazyList(QVBoxLayout):
             self._box.addWidget(self._make_row(item))
             self.visible_count += 1
         self._more.setVisible(self.visible_count < len(self._items))
-        self._more.raise_()  # tab order follows stacking order
 
     def _show_more(self) -> None:
         end = self._box.count()

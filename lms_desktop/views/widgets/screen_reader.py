@@ -1,20 +1,21 @@
-"""Speaks messages, and makes static text reachable by keyboard, while a screen reader is running."""
+"""Speaks messages while a screen reader is running. `reading_order` makes static text reachable."""
 
 import sys
 from typing import Any, cast
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
-from PySide6.QtWidgets import QApplication, QWidget
+from PySide6.QtWidgets import QApplication, QPlainTextEdit, QTextEdit, QWidget
 
 ANNOUNCEMENT_DELAY_MS = 300
 """The delay before a message is spoken. Without it, an accompanying change of focus would interrupt it."""
 
 
-def make_reachable(widget: QWidget) -> None:
-    """Add static text to the tab order if a screen reader is running."""
+def keep_caret(editor: QTextEdit | QPlainTextEdit) -> None:
+    """Give read-only text a caret for a screen reader to follow. Otherwise the arrow keys only scroll."""
     if QAccessible.isActive():
-        widget.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+        caret = Qt.TextInteractionFlag.TextSelectableByKeyboard
+        editor.setTextInteractionFlags(editor.textInteractionFlags() | caret)
 
 
 def announce(source: QWidget, text: str) -> None:

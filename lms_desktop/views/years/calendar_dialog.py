@@ -182,8 +182,6 @@ class YearEditor(QWidget):
             menu.deleteLater()
         attach_menu(self._restore, "terms.restore", entries)
         self._restore.setEnabled(bool(entries))
-        if isinstance(dialog := self.window(), Dialog):
-            dialog.update_tab_order()
         self.input_changed.emit()
 
     def _add_row(self, number: int, term: SchoolTerm) -> _TermFields:

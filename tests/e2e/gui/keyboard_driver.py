@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import tab_order
 from tests.e2e.gui.driver import GuiDriver, file_dialogs, file_name_field, xdotool
 from tests.support.polling import eventually
 from tests.views.school import get_demo_person

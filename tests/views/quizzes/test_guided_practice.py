@@ -316,7 +316,6 @@ def test_staff_write_order_and_preview_hints(omar: Actor) -> None:
     omar.choose_menu_item("item_dialog.hints.add_question", "item_dialog.hints.add.numeric")
     omar.type("item_dialog.hints.text", "What is 4 + 4?")
     omar.type("item_dialog.hints.key.answers.1.value", "8")
-    dialog.update_tab_order()  # as pressing Tab does
     assert find_accessibility_problems(dialog) == []
     omar.press("item_dialog.hints.add")
     omar.press("item_dialog.hints.up")

@@ -16,7 +16,7 @@ from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import Banner
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import tab_order
 from tests.support.quiz_items import ITEMS
 from tests.views.accessibility import find_label_problems
 

@@ -23,9 +23,9 @@ from lms_desktop.views import dashboard
 from lms_desktop.views.courses.announcements import AnnouncementCard, AnnouncementList
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import RowButton, named
-from lms_desktop.views.widgets.focus import tab_order
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.reading_order import tab_order
 from tests.views.accessibility import find_accessibility_problems, find_elided_titles, find_tab_order_problems
 
 NOW = 1_800_000_000_000

@@ -10,7 +10,8 @@ from PySide6.QtWidgets import QLineEdit, QListWidget, QWidget
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, label, vbox, wrap_layout
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.focus import focus_next
+from lms_desktop.views.widgets.reading_order import tab_order
 from tests.support.quiz_items import ITEMS
 from tests.views.runner import Runner
 
@@ -56,9 +57,9 @@ def test_error_is_announced_and_reachable(qtbot, run: Runner, monkeypatch: pytes
     run.until(field.hasFocus)
     banner.set_message("That is too large.", "danger")
     run.until(lambda: field.accessibleDescription() == "That is too large.")
-    window.focusNextChild()
+    focus_next(window, True)
     assert window.focusWidget().text() == "That is too large."
-    window.focusPreviousChild()
+    focus_next(window, False)
     assert field.accessibleDescription() == "A number"
 
 

@@ -49,8 +49,8 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
-from lms_desktop.views.widgets.focus import tab_order
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.reading_order import controls
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
 
 DISPLAY_INTERVAL_MS = 250
@@ -157,8 +157,6 @@ class AttemptView(QStackedWidget):
         self._save_status, self._countdown = pill(), label("", "title")
         self._save_status.setObjectName("attempt.saved")
         self._countdown.setObjectName("attempt.timer")
-        if attempt.remaining_ms is not None:
-            make_reachable(self._countdown)
         self._take_back = button(
             _("Continue &here"),
             "attempt.take_back",
@@ -296,7 +294,7 @@ class AttemptView(QStackedWidget):
     def _focus_question(self) -> None:
         if self._scroll.isVisible():
             answer = self._items[self.attempt.page].answer
-            inputs = (stop for stop in tab_order(answer, None) if stop is not answer.question)
+            inputs = (stop for stop in controls(answer) if stop is not answer.question)
             if (
                 QAccessible.isActive()
             ):  # Orca can miss the focus moving to a text widget that was just created

@@ -36,7 +36,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import form_field, text_edit
 from lms_desktop.views.widgets.direction import logical_margins
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import controls
 
 MAX_KEPT_ROUNDS: Final = 20
 MIN_PANE_HEIGHT: Final = 240
@@ -146,7 +146,7 @@ class PracticePage(Page):
 
     def _focus_question(self) -> None:
         """Start at the question's text or, for another try, at its first input."""
-        stops = [] if self.round.is_checked else list(tab_order(self._card, None))
+        stops = [] if self.round.is_checked else list(controls(self._card))
         stops = [stop for stop in stops if stop.objectName() != "practice.report"]
         if self.round.needs_retry or self.round.walkthrough is not None:
             stops = [stop for stop in stops if not isinstance(stop, RichTextLabel)]

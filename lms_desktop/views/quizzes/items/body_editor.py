@@ -24,11 +24,11 @@ from lms_desktop.views.widgets.common import (
     icon_button,
     label,
     named,
-    scroll_into_view,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field
+from lms_desktop.views.widgets.focus import scroll_into_view
 
 LAYOUT_DELAY_MS = 30
 

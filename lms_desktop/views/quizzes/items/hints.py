@@ -20,7 +20,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import controls
 from lms_desktop.views.widgets.screen_reader import announce
 
 
@@ -116,7 +116,7 @@ class HintPanel(QWidget):
         """Move the focus to what comes next: a sub-question's input, or the next hint."""
         answer = self._latest.view.answer
         if not self.walkthrough.shown[-1].is_done:
-            inputs = (stop for stop in tab_order(answer, None) if stop is not answer.question)
+            inputs = (stop for stop in controls(answer) if stop is not answer.question)
             next(inputs, answer.question).setFocus()
         elif self.walkthrough.has_next:
             self._next.setFocus()

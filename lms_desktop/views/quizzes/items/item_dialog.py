@@ -6,7 +6,6 @@ from contextlib import suppress
 import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtGui import QShowEvent
 from PySide6.QtWidgets import QLayout, QTabWidget, QWidget
 
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, QuizItem, normalise_category, used_images
@@ -222,14 +221,6 @@ class ItemDialog(Dialog):
                 self._preview.addWidget(Card(ItemPreview(item, item.prompt(), self._locale)))
             except InvalidInputError as error:
                 self._preview.addWidget(Banner(str(error), "warning"))
-
-    def showEvent(self, event: QShowEvent) -> None:
-        super().showEvent(event)
-        self.update_tab_order()
-
-    def focusNextPrevChild(self, forward: bool) -> bool:
-        self.update_tab_order()
-        return super().focusNextPrevChild(forward)
 
 
 def _titled(field: QWidget) -> QWidget:
