@@ -43,7 +43,11 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     page = current_page(window)
     assert isinstance(page, CourseworkPage)
     await _mark_essays(omar, quiz)
-    for tab, name in ((Tab.RESULTS, "quiz-analysis"), (Tab.SETTINGS, "quiz-settings")):
+    for tab, name in (
+        (Tab.RESULTS, "quiz-analysis"),
+        (Tab.QUESTIONS, "quiz-published-questions"),
+        (Tab.SETTINGS, "quiz-settings"),
+    ):
         page.tabs.setCurrentIndex(tab)
         await wait_for_render(window)
         camera.capture(name, window)

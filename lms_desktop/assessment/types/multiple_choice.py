@@ -1,4 +1,4 @@
-"""The multiple-choice question type, in which the student chooses any number of options.
+"""The "Multiple answers" question type, in which the student chooses any number of options.
 
 The credits of the chosen options are added, and the sum is clamped to between 0 and 100%.
 """
@@ -21,7 +21,7 @@ _ROUNDING: Final = Fraction(1, 1000)  # three options of 33.3% earn full points
 class MultipleChoice(ChoiceBody, tag="multiple_choice"):
     """With `all_or_nothing`, exactly the options with positive credit must be chosen."""
 
-    LABEL = N_("Multiple choice")
+    LABEL = N_("Multiple answers")
 
     all_or_nothing: bool = False
 

@@ -1,4 +1,4 @@
-"""The single-choice question type: the student chooses one option, whose credit may be negative."""
+"""The "Multiple choice" question type: the student chooses one option, whose credit may be negative."""
 
 from fractions import Fraction
 
@@ -12,7 +12,7 @@ from lms_desktop.i18n import N_
 
 
 class SingleChoice(ChoiceBody, tag="single_choice"):
-    LABEL = N_("Single choice")
+    LABEL = N_("Multiple choice")
 
     def evaluate(self, response: Response) -> Evaluation:
         chosen = response.chosen(len(self.options))

@@ -379,20 +379,16 @@ class StudentListPage(Page, ViewStateMixin):
         self.table: Table[Any] = Table(
             f"{name}.table", _("Students"), columns, identity=identity, multi_select=bool(actions)
         )
-        content = wrap_layout(
-            vbox(
-                self.title,
-                self.summary,
-                FlowLayout(
-                    wrap_layout(hbox(self.filter, self.count)), *actions, self.save, first_at_left=True
-                ),
-                self.table,
-                gap=10,
-                margins=(24, 20, 24, 20),
-                stretch=3,
-            )
+        self.column = vbox(
+            self.title,
+            self.summary,
+            FlowLayout(wrap_layout(hbox(self.filter, self.count)), *actions, self.save, first_at_left=True),
+            self.table,
+            gap=10,
+            margins=(24, 20, 24, 20),
+            stretch=3,
         )
-        self.set_content(content)
+        self.set_content(wrap_layout(self.column))
 
     def show_students(self, title: str, summary: str, statuses: Sequence[Any]) -> None:
         """Set the heading and the unfiltered rows, then apply the current filter."""
@@ -436,39 +432,13 @@ class StudentListPage(Page, ViewStateMixin):
 
 
 class SubmissionListPage(StudentListPage):
-    """The Submissions tab of an assignment or quiz: each student's status, extension and exemption."""
+    """The list of students on a coursework page: each student's status, extension and exemption."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES | Changes.PEOPLE | Changes.COURSES
     shortcut_help = ((N_("Enter"), N_("Grade the selected student")),)
 
     def __init__(self, context: PageContext, route: Route, kind: WorkKind = FILES) -> None:
-        zone = context.zone
         self.kind = kind
-        submitted: Column[SubmissionStatusRow] = Column(
-            _("Submitted"),
-            timestamp_formatter("submitted", zone),
-            150,
-            key=lambda status: status.submitted or 0,
-        )
-        columns: list[Column[SubmissionStatusRow]] = [
-            Column(
-                _("Name"),
-                lambda status: status.name,
-                strong=True,
-                presorted=True,
-                link=student_link(context, lambda status: (status.student, status.name)),
-            ),
-            Column(_("Username"), lambda status: status.username, 130, muted=True, minor=True),
-            Column(
-                _("Status"),
-                lambda status: self._get_badge(status)[0],
-                130,
-                tone=lambda status: self._get_badge(status)[1],
-            ),
-            *([] if kind.has_scripts else [submitted]),
-            Column(_("Due date"), timestamp_formatter("due", zone), 150, key=lambda status: status.due),
-            Column(_("Details"), self._format_note, muted=True, tip=self._format_note),
-        ]
         extend = button(
             _("Grant e&xtension ..."), "submission_list.extend", on_click=self._open_extension_dialog
         )
@@ -494,7 +464,7 @@ class SubmissionListPage(StudentListPage):
         super().__init__(
             context,
             route,
-            columns,
+            self._build_columns(context),
             filters,
             self._remind,
             extend,
@@ -505,7 +475,7 @@ class SubmissionListPage(StudentListPage):
         self.assignment_id = route.key
         self._zero.hide()
         self.title.hide()
-        self.title.parentWidget().layout().setContentsMargins(0, 12, 0, 0)
+        self.column.setContentsMargins(0, 12, 0, 0)
         self.filter.setCurrentIndex(len(filters) - 1)
         self._staff_actions = (extend, exempt)
         self.submission_list: SubmissionList | None = None
@@ -514,6 +484,34 @@ class SubmissionListPage(StudentListPage):
                 Route("grading", self.route.key, self.route.title, status.student)
             )
         )
+
+    def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
+        zone = context.zone
+        submitted: Column[SubmissionStatusRow] = Column(
+            _("Submitted"),
+            timestamp_formatter("submitted", zone),
+            150,
+            key=lambda status: status.submitted or 0,
+        )
+        return [
+            Column(
+                _("Name"),
+                lambda status: status.name,
+                strong=True,
+                presorted=True,
+                link=student_link(context, lambda status: (status.student, status.name)),
+            ),
+            Column(_("Username"), lambda status: status.username, 130, muted=True, minor=True),
+            Column(
+                _("Status"),
+                lambda status: self._get_badge(status)[0],
+                130,
+                tone=lambda status: self._get_badge(status)[1],
+            ),
+            *([] if self.kind.has_scripts else [submitted]),
+            Column(_("Due date"), timestamp_formatter("due", zone), 150, key=lambda status: status.due),
+            Column(_("Details"), self._format_note, muted=True, tip=self._format_note),
+        ]
 
     async def load(self) -> None:
         if self.submission_list is not None and not await self.session.query(get_assignment, self.route.key):

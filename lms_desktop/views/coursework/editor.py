@@ -261,7 +261,8 @@ class CourseworkEditor(QWidget):
         self._save_draft.setVisible(not (self.work.row or is_scheduled))
         self._discard.setVisible(has_changes)
         self._status.setText(unsaved_changes_text() if has_changes else "")
-        set_visible(self, has_changes or self.tabs.currentIndex() in EDIT_TABS)
+        editable = EDIT_TABS - {Tab.QUESTIONS} if self.work.row else EDIT_TABS
+        set_visible(self, has_changes or self.tabs.currentIndex() in editable)
 
     def show_error(self, error: Exception) -> bool:
         """Show a `UserFacingError` above the buttons and return True. Return False for any other error."""

@@ -35,9 +35,10 @@ from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.printing import can_print, open_print_dialog
 from lms_desktop.views.coursework.quiz_editor import QuizEditor
+from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
+from lms_desktop.views.coursework.quiz_results import QuizResultTabs
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
 from lms_desktop.views.discussions.panel import DiscussionTab
-from lms_desktop.views.quizzes.monitor.tabs import QuizResultTabs
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -288,12 +289,8 @@ class CourseworkPage(Page):
     def _build_result_tabs(self, work: Coursework) -> None:
         if self.submission_list is not None:
             self.submission_list.close_page()
-        route = Route("submission_list", work.record, work.content.title)
-        self.submission_list = (
-            SubmissionListPage(self.context, route, work.row.content.kind) if work.row else None
-        )
-        self.tabs.setTabText(Tab.SUBMISSIONS, _(work.content.kind.wording.students_tab))
-        self.tabs.fill(Tab.SUBMISSIONS, self.submission_list)
+            self.submission_list = None
+            self.tabs.fill(Tab.SUBMISSIONS, None)
         if self.results is not None:
             self.results.stop()
             self.results.status.hide()
@@ -301,15 +298,21 @@ class CourseworkPage(Page):
             self.results.unscored.hide()
             self.results.release.hide()
             self.results = None
-            for tab in (Tab.ATTEMPTS, Tab.RESULTS):
+            for tab in (Tab.ATTEMPTS, Tab.RESULTS, Tab.QUESTIONS):
                 self.tabs.fill(tab, None)
-        if self.submission_list is None:
+        if work.row is None:
             return
+        kind = work.row.content.kind
+        route = Route("submission_list", work.record, work.content.title)
+        monitor = StudentMonitor(self, route, kind) if work.is_quiz and kind.has_attempts else None
+        self.submission_list = monitor or SubmissionListPage(self.context, route, kind)
+        self.tabs.setTabText(Tab.SUBMISSIONS, _(work.content.kind.wording.students_tab))
+        self.tabs.fill(Tab.ATTEMPTS if monitor else Tab.SUBMISSIONS, self.submission_list)
         self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.submission_list.refresh()
         if work.is_quiz:
-            self.results = results = QuizResultTabs(self, work.record, work.content.kind)
-            self.tabs.fill(Tab.ATTEMPTS, results.students)
+            self.results = results = QuizResultTabs(self, work.record, kind, monitor)
+            self.tabs.fill(Tab.QUESTIONS, results.published)
             self.tabs.fill(Tab.RESULTS, results.questions)
             self._heading.addWidget(results.status)
             self._notices.addWidget(results.kept_scores)
@@ -331,7 +334,8 @@ class CourseworkPage(Page):
             self.editor.stop()
         clear_layout(self._footer)
         for tab in EDIT_TABS:
-            self.tabs.fill(tab, None)
+            if tab is not Tab.QUESTIONS or self.results is None:  # Published questions are not the editor's.
+                self.tabs.fill(tab, None)
         self.editor = None
         self._needs_new_editor = False
         if data is not None:

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
-from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizKey, QuizPlan
+from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizKey, QuizPlan, QuizSettings
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
@@ -33,6 +33,9 @@ from lms_desktop.views.quizzes.monitor.dialogs import confirm_rescoring, send
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
+
+# An option such as "None of the above" depends on its position, so shuffling is the author's choice.
+_NEW_QUIZ = QuizDraft("", plan=QuizPlan(settings=QuizSettings(shuffle_options=False)))
 
 
 async def _ask_with_option(dialog: Dialog, name: str, text: str) -> bool:
@@ -80,7 +83,7 @@ class QuizEditor(CourseworkEditor):
         row = data.work.row
         record = data.work.quiz_draft
         self._bank = bank
-        self._original = record.content if record else QuizDraft("")
+        self._original = record.content if record else _NEW_QUIZ
         settings = row.quiz if row and row.quiz else self._original.plan.settings
         self.settings = QuizSettingsForm(self.context, data.work, settings)
         self.settings.medium_changed.connect(

@@ -14,8 +14,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.end_lesson import end_lesson_button
 from lms_desktop.views.quizzes.monitor.dialogs import send
-from lms_desktop.views.quizzes.monitor.students import format_duration
-from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
+from lms_desktop.views.quizzes.monitor.students import POLL_MS, format_duration
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import button, hbox, label, reserve_space, vbox, wrap_layout

@@ -335,7 +335,7 @@ def test_python_tests_are_offered_only_once_the_instructor_asks_for_a_program(om
 def test_an_ordinary_quiz_has_five_tabs_and_no_exam_controls(omar: Actor) -> None:
     quiz = omar.run(open_exam(omar.window.session, first_course(omar), key=sample_quiz("numeric")))
     open_coursework(omar, quiz.assignment, Tab.ATTEMPTS)
-    assert tab_titles(omar) == ["Attempts", "Results", "Submissions", "Details", "Settings"]
+    assert tab_titles(omar) == ["Attempts", "Results", "Details", "Questions", "Settings"]
     for name in ("start", "collect", "end"):
         assert not omar.page.findChild(QWidget, f"monitor.{name}").isVisible()
     manage(omar, "history")

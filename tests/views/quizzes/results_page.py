@@ -16,7 +16,7 @@ def answer(attempt: QuizAttempt, *values: str) -> QuizAttempt:
 
 
 def mias_row(omar: Actor) -> MonitorRow:
-    return next(row for row in omar.page.results.students.table.rows.rows if row.grading.username == "mia")
+    return next(row for row in omar.page.results.students.rows.values() if row.grading.username == "mia")
 
 
 def confirm(omar: Actor, dialog: str) -> None:

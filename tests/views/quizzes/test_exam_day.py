@@ -125,7 +125,7 @@ class ExamRoom:
 
 
 def monitor_row(omar: Actor, index: int) -> MonitorRow:
-    return omar.page.results.students.table.rows.rows[index]
+    return list(omar.page.results.students.rows.values())[index]
 
 
 def grade_and_release(omar: Actor, students: list[Session]) -> None:

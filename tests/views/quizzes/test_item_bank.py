@@ -6,7 +6,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from PIL import Image
-from PySide6.QtCore import QPoint
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizSettings
@@ -94,6 +96,53 @@ def test_a_question_with_an_image_survives_closing_the_editor(omar: Actor, tmp_p
     assert b"answer" not in encode(item.prompt())
 
 
+def test_questions_are_written_one_after_another_with_the_keyboard(omar: Actor, bank: ItemBank) -> None:
+    editor = open_new(omar, bank.course, "quiz")
+    assert not editor.settings.value().shuffle_options
+    switch_to(omar, Tab.QUESTIONS)
+    omar.choose_menu_item("coursework.new", "coursework.new.single_choice")
+    dialog = omar.dialog("item_dialog")
+    assert dialog.windowTitle() == "Multiple choice"
+    omar.type("item_dialog.text", "Which is a gas?")
+    omar.type("item_dialog.points", "3")
+    omar.find("item_dialog.options.1.text").setFocus()
+    options = ["Steam", "Ice", "Sand", "Salt", "None of the above"]
+    for text in options:
+        QTest.keyClicks(dialog.focusWidget(), text)
+        QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
+    omar.press("item_dialog.options.1.correct")
+    names = ("name", "category", "shuffle", "options.1.credit", "options.5.feedback")
+    advanced = [dialog.findChild(QWidget, f"item_dialog.{name}") for name in names]
+    assert not any(widget.isVisible() for widget in advanced)
+    omar.press("item_dialog.more")
+    assert all(widget.isVisible() for widget in advanced)
+    omar.type("item_dialog.category", "Matter")
+    omar.type("item_dialog.options.2.feedback", "It is solid.")
+    omar.press("item_dialog.more")
+    another = omar.find("item_dialog.another")
+    another.click()
+    another.click()  # A double click saves once.
+    omar.wait_until(lambda: editor.questions.entries)
+    omar.settle()
+
+    dialog = omar.dialog("item_dialog")
+    assert dialog.focusWidget() is dialog.text
+    assert (dialog.text.value(), dialog.points.text(), dialog.category.text()) == ("", "3", "Matter")
+    omar.type("item_dialog.text", "Which is a liquid?")
+    omar.type("item_dialog.options.1.text", "Milk")
+    omar.type("item_dialog.options.2.text", "Wood")
+    omar.press("item_dialog.another")
+    omar.wait_for_text("No answer is marked as correct")
+    omar.press("item_dialog.options.1.correct")
+    submit(omar, "item_dialog")
+    assert len(editor.questions.entries) == 2
+
+    editor.questions.table.selectRow(0)
+    omar.press("coursework.edit")
+    assert [option.text for option in omar.dialog("item_dialog").item().body.options] == options
+    assert omar.find("item_dialog.options.2.feedback").isVisible()
+
+
 def test_editing_blanks_warns_before_replacing_a_colleagues_change(omar: Actor, bank: ItemBank) -> None:
     omar.type("bank.search", "one step target")
     (row,) = omar.page.browser.table.rows.rows
@@ -174,7 +223,7 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
         load_staff_questions(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
     ).answer_key
     assert (key.settings, key.points) == (QuizSettings(practice=True, minutes=20), 300)
-    omar.find("monitor.students")
+    omar.find("submission_list.table")
     assert omar.page.assignment_id == row.assignment
 
 
@@ -225,6 +274,7 @@ def test_the_bank_follows_a_key_rotation_and_can_be_erased(school, run, bank: It
 def test_formatting_is_disabled_in_an_accepted_answer_and_new_rows_move_no_button(omar: Actor) -> None:
     omar.choose_menu_item("bank.new", "bank.new.short_answer")
     dialog, subscript = omar.dialog("item_dialog"), omar.find("item_dialog.text.subscript")
+    omar.press("item_dialog.more")
     dialog.activateWindow()
     for field, is_enabled in (("answers.1.text", False), ("answers.1.feedback", True)):
         widget = omar.find(f"item_dialog.{field}")

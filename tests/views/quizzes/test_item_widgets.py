@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QLabel
 from lms_desktop.assessment.items import BODY_TYPES, item_image
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit
+from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit, RowsEditor
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
@@ -117,3 +117,28 @@ def test_svg_images_are_drawn(qtbot) -> None:
     text = ItemText("text", f"![circle]({image.name})", [image])
     qtbot.addWidget(text)
     qtbot.waitUntil(lambda: text.toPlainText() == "\N{OBJECT REPLACEMENT CHARACTER}", timeout=30_000)
+
+
+@pytest.mark.parametrize("text", ["```\nx = 1\n```", "- one\n- two", "| a | b |\n|---|---|\n| 1 | 2 |"])
+def test_enter_stays_in_an_option_with_code_a_list_or_a_table(qtbot, text: str) -> None:
+    editor = TYPE_WIDGETS["single_choice"].editor(
+        "editor", ITEMS["single_choice"].body, ItemTextEdit("text", "Text")
+    )
+    qtbot.addWidget(editor)
+    option = editor.findChild(ItemTextEdit, "editor.options.1.text")
+    option.set_value(text)
+    assert option.find("1") or option.find("one")
+    option.setFocus()
+    qtbot.keyClick(option, Qt.Key.Key_Return)
+    assert editor.focusWidget() is option
+
+
+def test_enter_adds_no_row_to_a_published_question(qtbot) -> None:
+    editor = TYPE_WIDGETS["matching"].editor("editor", ITEMS["matching"].body, ItemTextEdit("text", "Text"))
+    qtbot.addWidget(editor)
+    editor.lock_prompt()
+    rows = editor.findChild(RowsEditor).rows
+    count = len(rows)
+    _pair, cells = rows[-1]
+    qtbot.keyClick(cells["answer"], Qt.Key.Key_Return)
+    assert len(rows) == count

@@ -79,6 +79,33 @@ def last_reason(omar: Actor, mia: Session, quiz: QuizRow) -> str:
     return omar.run(load_change_history(mia, course=quiz.course, student=mia.person.number))[0].reason
 
 
+def column_texts(omar: Actor, title: str) -> list[str]:
+    model = omar.find("submission_list.table").rows
+    (column,) = (column for column in model.columns if column.title == title)
+    return [column.text(row) for row in model.rows]
+
+
+def test_one_list_serves_exemptions_and_the_exam_and_the_questions_stay(omar: Actor, mia: Session) -> None:
+    publish(omar, "short_answer", "essay", settings=EXAM)
+    omar.find("submission_list.table").select(mia.person.number)
+    omar.press("submission_list.exempt")
+    omar.type("exemption_dialog.reason", "Away")
+    confirm(omar, "exemption_dialog")
+    assert column_texts(omar, "Details")[0] == "Away"
+    omar.find("submission_list.show").setCurrentText("Not submitted")
+    omar.press("monitor.start")
+    assert mia.person.number not in omar.dialog("start_exam").students
+    confirm(omar, "start_exam")
+    assert column_texts(omar, "Status")[0] == "Not started"
+
+    switch_to(omar, Tab.QUESTIONS)
+    titles = [row.title for row in omar.find("published.questions").rows.rows]
+    assert titles == [ITEMS["short_answer"].title, ITEMS["essay"].title]
+    omar.type("item.0.answer", "Lisbon")
+    omar.press("item.0.check")
+    omar.wait_for_text("Correct: 2 / 2")
+
+
 def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session) -> None:
     quiz = publish(omar, "short_answer", "essay", settings=EXAM)
     table = omar.page.results.students.table
@@ -88,7 +115,7 @@ def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session)
     confirm(omar, "extra_time")
     omar.press("monitor.start")
     confirm(omar, "start_exam")
-    assert [row.status[0] for row in table.rows.rows] == ["Not started", "Not admitted", "Not admitted"]
+    assert column_texts(omar, "Status") == ["Not started", "Not admitted", "Not admitted"]
     attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon")
     attempt.set_away(True)
     omar.run(attempt.tick())

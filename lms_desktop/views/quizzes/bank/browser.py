@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.assessment.items import BODY_TYPES, AnyBody, QuizItem
@@ -151,17 +152,21 @@ def new_question_button(
         on_added(question)
 
     def create(body: AnyBody) -> None:
-        item = QuizItem("", body, 0 if isinstance(body, TextOnly) else 100, category=category())
-        ItemDialog(
+        write(QuizItem("", body, 0 if isinstance(body, TextOnly) else 100, category=category()))
+
+    def write(item: QuizItem) -> None:
+        dialog = ItemDialog(
             menu.parentWidget(),
             context,
             bank.course,
             item,
-            f"{bank.course}/{body.kind()}",
+            f"{bank.course}/{item.body.kind()}",
             save,
             bank.categories,
             locale=bank.locale,
-        ).open()
+        )
+        dialog.offer_another(lambda saved: write(replace(item, points=saved.points, category=saved.category)))
+        dialog.open()
 
     menu = menu_button(
         object_name,

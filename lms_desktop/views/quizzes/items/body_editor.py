@@ -1,10 +1,11 @@
 """The base class of answer key editors, and a list of editable rows."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, cast
 
 from msgspec.structs import astuple, replace
-from PySide6.QtCore import QTimer, Signal
+from PySide6.QtCore import QEvent, QObject, QTimer, Signal
+from PySide6.QtGui import QKeyEvent, QKeySequence
 from PySide6.QtWidgets import QCheckBox, QGridLayout, QWidget
 
 from lms_desktop.assessment.numbers import delocalise_numbers, localise_numbers
@@ -15,6 +16,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.text.html_blocks import Block, leaves
+from lms_desktop.views.editor.document import style_of
 from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown, TextInput
 from lms_desktop.views.widgets.common import (
@@ -37,6 +39,13 @@ class ItemTextEdit(RichTextEdit):
     """Edits the text of a question, an option or feedback."""
 
     to_html = item_html
+
+    @property
+    def needs_enter(self) -> bool:
+        """Whether Enter has a job here: continuing Markdown, code, a list or a table, or opening an embed."""
+        cursor = self.textCursor()
+        is_code = self.is_source or style_of(cursor.block()).tag == "pre"
+        return bool(is_code or cursor.currentList() or cursor.currentTable() or self.selected_embed())
 
     def _write(self, blocks: Sequence[Block]) -> str:
         """Convert blocks to Markdown, adding a newline after a heading or list that has only one line.
@@ -102,6 +111,7 @@ class EditorColumn(NamedTuple):
     Attributes:
         in_prompt: Whether students see the attribute. If so, it is locked while staff correct the answer key
             of a published quiz.
+        is_advanced: Whether the column is hidden until the author chooses More.
     """
 
     attribute: str
@@ -109,10 +119,14 @@ class EditorColumn(NamedTuple):
     create: Callable[[str, str], Any] = ItemTextEdit
     stretch: int = 3
     in_prompt: bool = False
+    is_advanced: bool = False
 
 
 class RowsEditor(QWidget):
-    """Edits a tuple of records. Rows without any text are left out."""
+    """Edits a tuple of records. Rows without any text are left out.
+
+    Enter moves from one option's text to the next, and adds a row after the last one.
+    """
 
     changed = Signal()
 
@@ -125,6 +139,8 @@ class RowsEditor(QWidget):
         self._empty = empty
         self._initial_rows = initial_rows
         self.rows: list[tuple[Any, dict[str, Any]]] = []
+        self._shows_advanced = True
+        self._enter_stops: list[QWidget] = []
         self._grid = QGridLayout()
         self._grid.setContentsMargins(0, 0, 0, 0)
         self._grid.setSpacing(6)
@@ -144,6 +160,7 @@ class RowsEditor(QWidget):
     def set_value(self, records: Sequence[Any]) -> None:
         clear_layout(self._grid)
         self.rows = []
+        self._enter_stops = []
         for record in records or [self._empty] * self._initial_rows:
             self._append(record)
 
@@ -157,6 +174,48 @@ class RowsEditor(QWidget):
             self._grid.itemAtPosition(number, len(cells) + 1).widget().hide()
             for attribute in locked:
                 cells[attribute].setEnabled(False)
+
+    @property
+    def uses_advanced(self) -> bool:
+        """Whether an advanced column holds anything but its default."""
+        return any(
+            getattr(record, column.attribute) != getattr(self._empty, column.attribute)
+            for record in self._records()
+            for column in self._columns
+            if column.is_advanced
+        )
+
+    def show_advanced(self, is_shown: bool) -> None:
+        """Show or hide the advanced columns, which keep their values."""
+        self._shows_advanced = is_shown
+        for position, column in enumerate(self._columns, 1):
+            if column.is_advanced and self.rows:
+                self._grid.setColumnStretch(position, column.stretch if is_shown else 0)
+                for number in range(len(self.rows) + 1):
+                    self._grid.itemAtPosition(number, position).widget().setVisible(is_shown)
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        if not isinstance(event, QKeyEvent) or event.type() != QEvent.Type.KeyPress:
+            return False
+        if not event.matches(QKeySequence.StandardKey.InsertParagraphSeparator):
+            return False
+        if isinstance(watched, ItemTextEdit) and watched.needs_enter:
+            return False
+        self._focus_text_after(cast(QWidget, watched))
+        return True
+
+    def _focus_text_after(self, current: QWidget) -> None:
+        for stop in self._enter_stops[self._enter_stops.index(current) + 1 :]:
+            if isinstance(stop, ItemTextEdit) and stop.isEnabled():
+                stop.setFocus()
+                scroll_into_view(self.window(), stop)
+                return
+        if isinstance(current, ItemTextEdit) and current.value() and not self._add.isHidden():
+            self._add.click()
+
+    def _add_enter_stop(self, widget: QWidget) -> None:
+        self._enter_stops.append(widget)
+        widget.installEventFilter(self)
 
     def leading_widget(self, name: str, cells: dict[str, Any]) -> QWidget | None:
         """Return an extra widget for the start of a new row."""
@@ -179,24 +238,32 @@ class RowsEditor(QWidget):
             cell.set_value(getattr(record, column.attribute))
         if leading := self.leading_widget(name, cells):
             self._grid.addWidget(leading, number, 0)
+            self._add_enter_stop(leading)
         for position, column in enumerate(self._columns, 1):
             if number == 1:
                 self._grid.addWidget(label(column.title, "strong"), 0, position)
                 self._grid.setColumnStretch(position, column.stretch)
-            self._grid.addWidget(cells[column.attribute], number, position)
-            cells[column.attribute].changed.connect(self.on_edit)
+            cell = cells[column.attribute]
+            self._grid.addWidget(cell, number, position)
+            cell.changed.connect(self.on_edit)
+            if isinstance(cell, ItemTextEdit) and not column.is_advanced:
+                self._add_enter_stop(cell)
         title = _("Remove row {number}").format(number=number)
         remove = icon_button("close", f"{name}.remove", title, lambda: self._remove(number - 1))
         self._grid.addWidget(remove, number, len(cells) + 1)
         self.rows.append((record, cells))
         self._add.setEnabled(number < MAX_PARTS)
+        if not self._shows_advanced:
+            self.show_advanced(False)
 
     def on_edit(self, *_args: object) -> None:
         self.changed.emit()
 
     def _on_add(self) -> None:
         self._append(self._empty)
-        self.rows[-1][1][self._columns[0].attribute].setFocus()
+        first = self.rows[-1][1][self._columns[0].attribute]
+        first.show()  # Qt would show it later, and the next keystrokes could go to the previous row.
+        first.setFocus()
         QTimer.singleShot(LAYOUT_DELAY_MS, self, lambda: scroll_into_view(self.window(), self._add))
 
     def _remove(self, index: int) -> None:
@@ -216,6 +283,8 @@ class BodyEditor(QWidget):
 
     PROMPT_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
     """The bound attributes that students see. For rows, see `EditorColumn.in_prompt`."""
+    ADVANCED_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
+    """The bound attributes that are hidden until the author chooses More."""
 
     changed = Signal()
 
@@ -232,6 +301,7 @@ class BodyEditor(QWidget):
         self.original = body
         self.question_text = question_text
         self._inputs: dict[str, Any] = {}
+        self._advanced: list[QWidget] = []
         self.setLayout(vbox())
         self.build()
 
@@ -243,7 +313,21 @@ class BodyEditor(QWidget):
         self._inputs[attribute] = field
         field.set_value(getattr(self.original, attribute))
         field.changed.connect(self.on_edit)
-        self.layout().addWidget(form_field(title, field, hint) if title else field)
+        widget = form_field(title, field, hint) if title else field
+        self.layout().addWidget(widget)
+        if attribute in self.ADVANCED_ATTRIBUTES:
+            self._advanced.append(widget)
+
+    @property
+    def uses_advanced(self) -> bool:
+        """Whether an advanced input, other than one in a row, holds anything but its default."""
+        default = self.original.new()
+        return any(self._inputs[name].value() != getattr(default, name) for name in self.ADVANCED_ATTRIBUTES)
+
+    def show_advanced(self, is_shown: bool) -> None:
+        """Show or hide the inputs of `ADVANCED_ATTRIBUTES`, which keep their values."""
+        for widget in self._advanced:
+            widget.setVisible(is_shown)
 
     def bind_flag(self, attribute: str, title: str) -> None:
         self.bind(attribute, FlagInput(f"{self.prefix}.{attribute}", title))
@@ -268,8 +352,9 @@ class BodyEditor(QWidget):
 
 
 def credit_columns() -> tuple[EditorColumn, ...]:
-    return EditorColumn("credit", _("Credit"), CreditInput, 0), EditorColumn(
-        "feedback", _("Feedback"), stretch=2
+    return (
+        EditorColumn("credit", _("Credit"), CreditInput, 0, is_advanced=True),
+        EditorColumn("feedback", _("Feedback"), stretch=2, is_advanced=True),
     )
 
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
-from PySide6.QtCore import Signal
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QLayout, QTabWidget, QWidget
 
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, QuizItem, normalise_category, used_images
@@ -17,7 +17,7 @@ from lms_desktop.client.quizzes.bank.images import embed_images
 from lms_desktop.i18n import N_, _
 from lms_desktop.locales import Locale
 from lms_desktop.views.editor.editor import EditorArea
-from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit
+from lms_desktop.views.quizzes.items.body_editor import BodyEditor, ItemTextEdit, RowsEditor
 from lms_desktop.views.quizzes.items.hints_editor import HintsEditor
 from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
@@ -27,10 +27,14 @@ from lms_desktop.views.widgets.common import (
     Banner,
     Card,
     ScrollPage,
+    button,
     clear_layout,
     hbox,
     label,
     named,
+    relabel,
+    reserve_space,
+    shortcut,
     vbox,
     wrap_layout,
 )
@@ -52,6 +56,7 @@ class _KeyField(QWidget):
     """Holds the editor of a question's type, and autosaves it as one value."""
 
     input_changed = Signal()
+    restored = Signal()
 
     def __init__(
         self,
@@ -77,16 +82,24 @@ class _KeyField(QWidget):
         self.editor.changed.connect(self.input_changed)
         self.layout().addWidget(self.editor)
 
+    @property
+    def parts(self) -> list[BodyEditor | RowsEditor]:
+        """The editor and those inside it, each of which can have advanced inputs."""
+        return [self.editor, *self.editor.findChildren(BodyEditor), *self.editor.findChildren(RowsEditor)]
+
     def input_text(self) -> str:
         return msgspec.json.encode(self.editor.value()).decode()
 
     def restore_input(self, text: str) -> None:
         with suppress(msgspec.ValidationError):
             self._set_body(msgspec.json.decode(text, type=type(self.editor.original)))
+            self.restored.emit()
 
 
 class ItemDialog(Dialog):
     """Edits a question and awaits `save` with the validated result.
+
+    Advanced inputs are under More. It starts open if the answer key uses any, so that no credit is concealed.
 
     Args:
         autosave_name: Identifies the question for autosave.
@@ -111,6 +124,7 @@ class ItemDialog(Dialog):
         self._save = save
         self._locale = locale
         self._original = item
+        self._saved = item
         self._session = context.session
         self.name = line_edit("item_dialog.name", _("Name"), item.name, 1_000)
         self.name.setPlaceholderText(_("Optional; not shown to students"))
@@ -130,8 +144,6 @@ class ItemDialog(Dialog):
         for name, field in self.feedback.items():
             field.set_value(getattr(item, name))
         self._create_practice_fields(item)
-        details = wrap_layout(hbox(*map(_titled, (self.name, self.category, self.points)), gap=12))
-        self.points.parentWidget().setMaximumWidth(90)
         self._preview = vbox()
         self.tabs = named(QTabWidget(), "item_dialog.tabs", _("Question"))
         named(self.tabs.tabBar(), "item_dialog.tab_bar", _("Question"))
@@ -154,8 +166,9 @@ class ItemDialog(Dialog):
         if is_correction:
             hint = _("Students are marked on the question that they were asked, so its wording is fixed.")
             self.add(label(hint, "muted", wrap=True))
-        self.add(details, self.editor)
-        details.setVisible(not is_correction)
+        self.add(self.editor)
+        self._add_details(is_correction=is_correction)
+        self._wants_another = False
         self.on_submit = self._submit
         if is_correction:
             self.text.setEnabled(False)
@@ -165,6 +178,60 @@ class ItemDialog(Dialog):
         else:
             self.text.setFocus()
             FormAutosave(self, context, autosave_name)
+
+    def offer_another(self, write_another: Callable[[QuizItem], None]) -> None:
+        """Add "Save and add another". `write_another` gets the saved question once the dialog has closed."""
+
+        def save() -> None:
+            self._wants_another = True
+            self.submit_button.click()
+
+        def on_finished(is_saved: int) -> None:
+            if is_saved and self._wants_another:
+                write_another(self._saved)
+
+        another = button(
+            _("Save and add another"), "item_dialog.another", on_click=save, tooltip=_("Or press Ctrl+Enter")
+        )
+        self.footer.insertWidget(self.footer.indexOf(self.submit_button), another)
+        for keys in ("Ctrl+Return", "Ctrl+Enter"):
+            shortcut(self, keys, another.click)
+        self.finished.connect(on_finished)
+
+    def show_error(self, error: Exception) -> bool:
+        self._wants_another = False
+        return super().show_error(error)
+
+    def _add_details(self, *, is_correction: bool) -> None:
+        points = _titled(self.points)
+        points.setMaximumWidth(90)
+        self._more = button(_("More"), "item_dialog.more", on_click=self._toggle_more)
+        self._more.setToolTip(_("Name, category, and each answer's credit and feedback"))
+        self._filing = reserve_space(wrap_layout(hbox(_titled(self.name), _titled(self.category), gap=12)))
+        row = hbox(points, self._more, self._filing, gap=12, stretch=2)
+        row.setAlignment(self._more, Qt.AlignmentFlag.AlignBottom)
+        details = wrap_layout(row)
+        self.add(details)
+        details.setVisible(not is_correction)
+        self._shows_more = is_correction
+        self._reveal_used_inputs()
+        self.key.restored.connect(self._reveal_used_inputs)
+        self.key.input_changed.connect(self._update_advanced)  # A new blank has inputs of its own.
+
+    def _toggle_more(self) -> None:
+        self._shows_more = not self._shows_more
+        self._update_advanced()
+
+    def _reveal_used_inputs(self) -> None:
+        if any(part.uses_advanced for part in self.key.parts):
+            self._shows_more = True
+        self._update_advanced()
+
+    def _update_advanced(self) -> None:
+        relabel(self._more, _("Less") if self._shows_more else _("More"))
+        self._filing.setVisible(self._shows_more)
+        for part in self.key.parts:
+            part.show_advanced(self._shows_more)
 
     def _create_practice_fields(self, item: QuizItem) -> None:
         self.hints = HintsEditor(item.hints, self._locale)
@@ -210,7 +277,9 @@ class ItemDialog(Dialog):
 
     async def _submit(self) -> None:
         with as_input_error():
-            await self._save(await embed_images(self._session, self.item()))
+            item = await embed_images(self._session, self.item())
+            await self._save(item)
+        self._saved = item
 
     def _update_preview(self, tab: int) -> None:
         clear_layout(self._preview)

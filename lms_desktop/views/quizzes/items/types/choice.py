@@ -1,4 +1,4 @@
-"""Single choice, multiple choice and true/false."""
+"""Multiple choice, multiple answers and true/false."""
 
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -101,6 +101,10 @@ class OptionRows(RowsEditor):
         shares = [option.credit for option in records]
         self._is_custom = shares != self._default_credits([share > 0 for share in shares])
 
+    @property
+    def uses_advanced(self) -> bool:
+        return self._is_custom or any(option.feedback for option in self.value())
+
     def leading_widget(self, name: str, cells: dict[str, Any]) -> QWidget:
         box = FlagInput(f"{name}.correct", _("Correct"))
         credit = cells["credit"]
@@ -131,6 +135,7 @@ class OptionRows(RowsEditor):
 
 class SingleChoiceEditor(BodyEditor):
     PROMPT_ATTRIBUTES = ("shuffle",)
+    ADVANCED_ATTRIBUTES = ("shuffle",)
 
     def build(self) -> None:
         self.bind("options", OptionRows(self.prefix, lambda flags: [FULL_CREDIT * flag for flag in flags]))
@@ -139,6 +144,7 @@ class SingleChoiceEditor(BodyEditor):
 
 class MultipleChoiceEditor(BodyEditor):
     PROMPT_ATTRIBUTES = ("shuffle",)
+    ADVANCED_ATTRIBUTES = ("shuffle",)
 
     def build(self) -> None:
         self.bind("options", OptionRows(self.prefix, balanced_credits))
@@ -147,6 +153,8 @@ class MultipleChoiceEditor(BodyEditor):
 
 
 class TrueFalseEditor(BodyEditor):
+    ADVANCED_ATTRIBUTES = ("true_feedback", "false_feedback")
+
     def build(self) -> None:
         self.bind_flag("answer", _("The statement is true"))
         self.bind_text("true_feedback", _("Feedback for “True”"))

@@ -14,6 +14,7 @@ from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.grading.script_questions import count_progress
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
+from lms_desktop.views.coursework.quiz_monitor import StudentMonitor
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.quizzes.monitor.paper_progress import (
@@ -22,14 +23,14 @@ from lms_desktop.views.quizzes.monitor.paper_progress import (
     describe_ungraded,
     describe_unscored,
 )
+from lms_desktop.views.quizzes.monitor.published_questions import PublishedQuestionsTab
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
-from lms_desktop.views.quizzes.monitor.students import StudentMonitor
+from lms_desktop.views.quizzes.monitor.students import POLL_MS
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
 
-POLL_MS = 3_000
 CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
 
 
@@ -40,7 +41,7 @@ class QuizResultTabs:
     quiz on paper has no `students` monitor, and shows what is left to check and grade instead.
     """
 
-    def __init__(self, page: Page, assignment: int, kind: WorkKind) -> None:
+    def __init__(self, page: Page, assignment: int, kind: WorkKind, students: StudentMonitor | None) -> None:
         self._page = page
         self._assignment = assignment
         self.session = page.session
@@ -69,7 +70,8 @@ class QuizResultTabs:
         self._scores.setFixedHeight(CHART_HEIGHT)
         heading = hbox(label(_("Scores (%)"), "strong"), self._summary, gap=12, stretch=1)
         scores = Card(heading, self._scores, gap=4, padding=12)
-        self.students = StudentMonitor(page) if kind.has_attempts else None
+        self.students = students
+        self.published = PublishedQuestionsTab()
         self.questions = ItemAnalysisTab(page, self._scoring.scorer, scores)
         self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
@@ -91,6 +93,7 @@ class QuizResultTabs:
         self._show_summary(results, totals)
         self._show_kept(await asyncio.to_thread(results.count_outdated))
         self.questions.show_results(results, await asyncio.to_thread(results.analyse))
+        self.published.show_results(results)
         self.unscored.set_message(describe_unscored(results), "warning")
         if self.students is not None:
             await self.students.show_results(results, totals)

@@ -1,0 +1,391 @@
+"""The live monitor of a quiz: each student's progress, and actions such as adding time."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.gradebook.changes import set_submitted
+from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.quizzes import proctoring
+from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
+from lms_desktop.client.quizzes.proctoring import LiveAttempt
+from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.work_kinds import WorkKind
+from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.grading.rewrap import list_stale_students
+from lms_desktop.school.machines.machines import list_machine_identities
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.views.courses.submission_list import SubmissionListPage
+from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.quizzes.monitor.dialogs import (
+    AddTimeDialog,
+    ExtraTimeDialog,
+    ReopenDialog,
+    StudentActionDialog,
+    report_waiting,
+    send,
+)
+from lms_desktop.views.quizzes.monitor.students import MonitorRow, format_duration
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import Banner, add_to_layout, button, hbox, label, wrap_layout
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.tables import Column
+
+
+class StudentMonitor(SubmissionListPage):
+    """A quiz's submission list, with each student's live progress and the actions of a proctor.
+
+    Those actions apply to the selected students, or to all who are listed if none is selected.
+
+    Attributes:
+        rows: The result of the latest poll, by student ID. The table loads separately, and can be ahead.
+    """
+
+    def __init__(self, page: Page, route: Route, kind: WorkKind) -> None:
+        super().__init__(page.context, route, kind)
+        self._page = page
+        self._results: QuizResults
+        self._totals: Mapping[int, int | None] = {}
+        self._extra: dict[int, int] = {}
+        self.rows: dict[int, MonitorRow] = {}
+        self.summary.hide()  # The page's heading has the counts.
+        for action in (self._remind, *self._staff_actions, self.save):
+            action.setText(action.text().replace("&", ""))  # The proctor's buttons need these mnemonics.
+        self.table.row_selected.connect(self._update_actions)
+        self._start = button(_("&Start exam ..."), "monitor.start", kind="primary", on_click=self._ask_start)
+        self._add = button(_("Add &time ..."), "monitor.add_time", on_click=self._ask_time)
+        self._set_extra = button(_("E&xtra time ..."), "monitor.extra_time", on_click=self._ask_extra)
+        self._collect = button(_("C&ollect ..."), "monitor.collect", on_click=self._ask_collect)
+        self._end = button(_("&End now ..."), "monitor.end", on_click=self._ask_end)
+        self._reopen = button(_("Reo&pen ..."), "monitor.reopen", on_click=self._ask_reopen)
+        self._clear = button(
+            _("Clear selection"), "monitor.clear", kind="link", on_click=self.table.clearSelection
+        )
+        self._refund = button(
+            _("Give back time"),
+            "monitor.give_back",
+            on_click=lambda: page.tasks.start(self._give_back(), busy=self._refund),
+        )
+        self._offline = Banner()
+        self._lost = Banner(action=self._refund)
+        self._hint = label("", "small", wrap=True)
+        actions = FlowLayout(
+            self._start,
+            self._add,
+            self._set_extra,
+            self._reopen,
+            self._end,  # In an ordinary quiz these two buttons come and go, so they are last.
+            self._collect,
+            align_left=True,
+        )
+        for action in (
+            self._start,
+            self._add,
+            self._set_extra,
+            self._reopen,
+            self._end,
+            self._collect,
+            self._clear,
+        ):
+            action.hide()  # Which of them apply is not known until the quiz has loaded.
+        toolbar = wrap_layout(hbox(actions, self._clear, stretch=0))
+        self.column.insertWidget(0, toolbar)
+        add_to_layout(self.column, (self._offline, self._lost, self._hint))
+
+    def _build_columns(self, context: PageContext) -> list[Column[SubmissionStatusRow]]:
+        name, _username, status, submitted, _due, details = super()._build_columns(context)
+        return [
+            replace(name, width=190),
+            status,
+            self._live_column(_("Computer"), lambda row: row.computer, 95),
+            self._live_column(_("Answered"), lambda row: row.progress, 90, lambda row: row.answered),
+            self._live_column(
+                _("Time left"),
+                lambda row: format_duration(row.remaining_ms),
+                85,
+                lambda row: row.remaining_ms,
+            ),
+            self._live_column(
+                _("Last contact"), lambda row: format_duration(row.silent_ms), 105, lambda row: row.silent_ms
+            ),
+            self._live_column(
+                _("Points"), lambda row: row.points, 85, lambda row: self._totals.get(row.grading.student)
+            ),
+            replace(submitted, width=110, minor=True),
+            details,
+        ]
+
+    def _live_column(
+        self,
+        title: str,
+        text: Callable[[MonitorRow], str],
+        width: int,
+        number: Callable[[MonitorRow], int | None] | None = None,
+    ) -> Column[SubmissionStatusRow]:
+        """Return a column of polled values. A numeric one is sorted by `number`."""
+
+        def cell_text(status: SubmissionStatusRow) -> str:
+            row = self.rows.get(status.student)
+            return text(row) if row else ""
+
+        if number is None:
+            return Column(title, cell_text, width)
+
+        def sort_key(status: SubmissionStatusRow) -> int:
+            row = self.rows.get(status.student)
+            return (number(row) or 0) if row else 0
+
+        return Column(title, cell_text, width, right=True, key=sort_key)
+
+    def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
+        row = self.rows.get(status.student)
+        return row.status if row else super()._get_badge(status)
+
+    def _format_note(self, status: SubmissionStatusRow) -> str:
+        row = self.rows.get(status.student)
+        notes = [row.notes] if row else []
+        if status.extended is not None:
+            time = format_datetime(status.extended, self.context.zone, now_ms())
+            notes.append(_("extended to {time}").format(time=time))
+        notes.append(super()._format_note(status))
+        return " · ".join(filter(None, notes))
+
+    def apply_filter(self) -> None:
+        super().apply_filter()
+        if not self.statuses:
+            return
+        for number, column in enumerate(self.table.rows.columns):  # leaves room for the notes
+            if column.right or column.title == _("Computer"):
+                self.table.setColumnHidden(number, not any(map(column.text, self.statuses)))
+        self._update_actions()
+
+    async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
+        """Show new results. `totals` has each student's points, or None if answers await grading."""
+        self._results = results
+        self._totals = totals
+        self._extra = await load_extra_time(self._page.session, results.quiz.course)
+        hints = [_("Actions apply to the selected students, or to everyone listed if nobody is selected.")]
+        if results.quiz.settings.exam_mode:
+            hints.append(_("Exam mode cannot block other programs, other devices or a modified app."))
+        self._hint.setText(" ".join(hints))
+        await self.poll()
+
+    async def poll(self) -> None:
+        """Update each student's live status, and submit overdue attempts on their behalf.
+
+        An attempt that has lost time is left open, because staff may still give that time back.
+        """
+        session = self._page.session
+        tasks = self._page.tasks
+        attempts = {
+            live.row.student: live
+            for live in await proctoring.load_live_attempts(session, self._results.quiz)
+        }
+        machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
+        names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
+        has_quorum = (await session.status()).quorum
+        rows = [self._row(row, attempts.get(row.student), names) for row in self._results.grading_list.rows]
+        self.rows = {row.grading.student: row for row in rows}
+        self.apply_filter()
+        offline = _(
+            "Not enough computers are online. Students who have started can continue; your actions wait."
+        )
+        self._offline.set_message("" if has_quorum else offline, "warning")
+        overdue = [
+            row.grading
+            for row in rows
+            if row.live and row.live.is_overdue and not row.live.lost_minutes and not row.grading.is_inactive
+        ]
+        if overdue and has_quorum and not tasks.is_running("collect"):
+            tasks.start(self._collect_answers(overdue), key="collect")
+
+    def _row(self, row: GradingRow, live: LiveAttempt | None, names: Mapping[int, str]) -> MonitorRow:
+        quiz = self._results.quiz
+        histories = self._results.histories.get(row.student, [])
+        presence = live.presence if live else None
+        versions = [version for history in histories for version in history.versions]
+        exits = max(
+            [
+                presence.window_exits if presence else 0,
+                *(version.save.answers.window_exits for version in versions),
+            ]
+        )
+        extra = self._extra.get(row.student)
+        lost = live.lost_minutes if live else 0
+        is_start_missing = (live and live.is_start_missing) or any(
+            history.is_start_missing for history in histories
+        )
+        notes = (
+            (not row.has_signed_in, _("Has not signed in yet")),
+            (any(history.error for history in histories), _("Answers cannot be opened")),
+            (any(len(history.versions) > 1 for history in histories), _("Several versions")),
+            (any(version.is_late for version in versions), _("Late answers")),
+            (is_start_missing, _("Start lost in a system recovery")),
+            (lost, _("{n} min lost").format(n=lost)),
+            (exits, ngettext("Left the window {n} time", "Left the window {n} times", exits).format(n=exits)),
+            (extra, _("{percent}% extra time").format(percent=extra)),
+        )
+        points = ""
+        if row.student in self._totals:
+            total = self._totals[row.student]
+            points = _("To grade") if total is None else format_points(total)
+        return MonitorRow(
+            row,
+            live,
+            row.student in quiz.sitting or not quiz.settings.exam_mode,
+            names.get(presence.machine, "") if presence else "",
+            points,
+            " · ".join(text for applies, text in notes if applies),
+        )
+
+    def _scope(self) -> Sequence[MonitorRow]:
+        statuses = self.table.selected_rows() or self.table.rows.rows
+        return [self.rows[status.student] for status in statuses if status.student in self.rows]
+
+    def _targets(self, applies: Callable[[MonitorRow], bool]) -> list[GradingRow]:
+        return [row.grading for row in self._scope() if applies(row) and not row.grading.is_inactive]
+
+    def _can_start(self, row: MonitorRow) -> bool:
+        used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
+        has_attempts = used < self._results.quiz.allowed_attempts(row.grading.student)
+        return has_attempts and not row.is_admitted and row.grading.has_signed_in and row.grading.is_assigned
+
+    def _can_end(self, row: MonitorRow) -> bool:
+        return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting
+
+    def _update_actions(self) -> None:
+        if not self.rows:
+            return
+        settings = self._results.quiz.settings
+        is_instructor = self._results.grading_list.course.is_staff
+        selected = self.table.selected_rows()
+        is_timed = any(row.remaining_ms is not None for row in self.rows.values())
+        can_end = any(map(self._can_end, self.rows.values()))
+        is_running = settings.exam_mode or any(row.is_open for row in self.rows.values())
+        for action, is_offered, students in (
+            (self._start, settings.exam_mode and is_instructor, self._targets(self._can_start)),
+            (self._add, settings.minutes or is_timed, self._targets(lambda row: row.is_running)),
+            (self._set_extra, settings.minutes and is_instructor, selected and self._scope()),
+            (self._collect, is_running, self._targets(lambda row: row.is_disconnected)),
+            (self._end, is_running or can_end, self._targets(self._can_end)),
+            (self._reopen, not settings.practice, self._targets(lambda row: row.is_submitted)),
+            (self._clear, selected, selected),
+        ):
+            action.setVisible(bool(is_offered))
+            action.setEnabled(bool(students))
+        count = len(self._interrupted())
+        text = ngettext(
+            "{n} student has lost time to an interruption.",
+            "{n} students have lost time to an interruption.",
+            count,
+        )
+        self._lost.set_message(text.format(n=count) if count else "", "warning")
+
+    def _interrupted(self) -> list[LiveAttempt]:
+        return [row.live for row in self._scope() if row.live and row.live.lost_minutes]
+
+    def _ask_start(self) -> None:
+        page = self._page
+        quiz = self._results.quiz
+        text = _(
+            "These students can open the questions. If anyone is absent, select only those who are here."
+        )
+        dialog = StudentActionDialog(
+            page, "start_exam", _("Start exam"), text, self._targets(self._can_start)
+        )
+        dialog.on_submit = lambda: send(page, proctoring.start_sitting(page.session, quiz, dialog.students))
+        dialog.open()
+        dialog.tasks.start(self._warn_of_unconfirmed(dialog))
+
+    async def _warn_of_unconfirmed(self, dialog: StudentActionDialog) -> None:
+        rows = await self._page.session.query(list_stale_students, self._results.quiz.course)
+        names = [row.name for row in rows if row.is_withheld and row.student in dialog.students]
+        if names:
+            text = _("{names} cannot open the exam until you choose Restore access on your Dashboard.")
+            dialog.add(Banner(text.format(names=", ".join(names)), "warning"))
+            dialog.fit_to_content()
+
+    def _ask_end(self) -> None:
+        page = self._page
+        quiz = self._results.quiz
+        text = _("Attempts in progress are submitted as they are.")
+        dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
+
+        async def end() -> None:
+            await self._confirm_submission(dialog)
+            await send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
+
+        dialog.on_submit = end
+        dialog.open()
+
+    async def _confirm_submission(self, dialog: StudentActionDialog) -> None:
+        """Preview how course totals change when staff submit attempts that are past the due date.
+
+        Until it is submitted, such an attempt may count as missing work.
+        """
+        quiz = self._results.quiz
+        overdue = {
+            row.grading.student
+            for row in self.rows.values()
+            if row.live and row.is_open and has_passed(row.grading.due, row.live.now)
+        }
+        if students := overdue.intersection(dialog.students):
+            edit = set_submitted(quiz.assignment, students, True)
+            await confirm_edits(dialog, self._page.context, quiz.course, edit)
+
+    def _ask_reopen(self) -> None:
+        ReopenDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_submitted)).open()
+
+    def _ask_time(self) -> None:
+        AddTimeDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_running)).open()
+
+    def _ask_extra(self) -> None:
+        students = [row.grading for row in self._scope()]
+        ExtraTimeDialog(
+            self._page, self._results.quiz.course, students, self._extra.get(students[0].student, 0)
+        ).open()
+
+    def _ask_collect(self) -> None:
+        students = self._targets(lambda row: row.is_disconnected)
+        text = _(
+            "Their last saved answers are submitted. They can then no longer continue on another computer."
+        )
+        dialog = StudentActionDialog(self._page, "collect", _("Collect answers"), text, students)
+
+        async def collect() -> None:
+            await self._confirm_submission(dialog)
+            await self._collect_answers(students)
+
+        dialog.on_submit = collect
+        dialog.open()
+
+    async def _collect_answers(self, students: Sequence[GradingRow]) -> None:
+        session = self._page.session
+        quiz = self._results.quiz
+        names = {row.student: row.name for row in students}
+        attempts = [
+            history
+            for student in names
+            for history in await load_attempt_histories(session, quiz, student)
+            if history.row.submission is None
+        ]
+        if not all(item.state.is_settled for item in await collect_attempts(session, quiz, attempts)):
+            report_waiting(self._page)
+        missing = [
+            names[history.row.student]
+            for history in attempts
+            if not any(version.is_collectable for version in history.versions)
+        ]
+        if missing:
+            raise InvalidInputError(
+                _("No saved answers were found for {names}.").format(names=", ".join(missing)),
+                hint=_("Turn on the computers that they used."),
+            )
+
+    async def _give_back(self) -> None:
+        for live in self._interrupted():
+            await send(self._page, proctoring.give_back_time(self._page.session, live))
