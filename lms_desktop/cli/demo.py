@@ -92,7 +92,9 @@ def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack,
         return 0
     launcher = LauncherOptions(constraints=options.constraints)
     if content is not None:
-        launcher = replace(launcher, course=content.title, question=content.question)
+        launcher = replace(
+            launcher, course=content.title, question=content.question, homework=content.submission
+        )
     school.nodes[0].start()  # starts up while Qt is being imported
     status = run_gui(school, launcher)
     if school.seed_error is not None:

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
 
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.class_teachers import set_class_teachers
@@ -37,7 +36,6 @@ from lms_desktop.demo.content.timeline import (
     Classroom,
     PastSession,
     Timeline,
-    school_time,
     week_start,
 )
 from lms_desktop.demo.nodes import DemoError
@@ -45,13 +43,6 @@ from lms_desktop.demo.school import INSTRUCTOR, NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
-
-_WINDOWS_OPEN_DAY: Final = week_start(5)
-"""The day of the simulated history from which app windows may open.
-
-Signing in takes about as long as playing the remaining days. A window that opened earlier would reload after
-every simulated lesson.
-"""
 
 
 class WeekSixSchool(DemoSchool):
@@ -96,6 +87,7 @@ class WeekSixSchool(DemoSchool):
             course, tutor_group = await self._create_class(administrator, instructor, students)
             by_username = {student.person.username: student for student in students}
             classroom = Classroom(course, instructor, by_username, files)
+            self.has_courses = True
             on_progress(_("Adding six weeks of work"))
             form = Classroom(tutor_group, instructor, by_username, files)
             timeline = await self._plan_lessons(administrator, classroom, form)
@@ -122,11 +114,7 @@ class WeekSixSchool(DemoSchool):
         attendance.schedule(timeline, main, range(week_start(1), 0), "08:20")
         attendance.schedule(timeline, form, range(week_start(1), 0, DAYS_PER_WEEK), "08:02")
         report_cards.schedule(timeline, first_term, algorithms=main, biology=elective, form=form)
-        timeline.at(school_time(_WINDOWS_OPEN_DAY, "08:00"), self._allow_windows)
         return timeline
-
-    async def _allow_windows(self) -> None:
-        self.has_courses = True
 
     async def _add_accounts(self, administrator: Session, new: Sequence[NewPerson]) -> list[Session]:
         """Invite people in one batch, let each accept, and return their sessions in the same order."""

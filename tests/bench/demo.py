@@ -1,6 +1,7 @@
 """How long the demo takes, from the start of its process. Use it with `--against`.
 
-- `class_s`: until the teacher, opened with one click, has the whole class in the gradebook.
+- `role_s`: until the teacher's window, opened with one click, has signed in and loaded its dashboard.
+- `class_s`: until the teacher has the whole class in the gradebook.
 - `grades_s`: until that gradebook also has its eight graded columns.
 - `seeded_s`: until seeding has finished, and any of the three nodes can be powered off.
 - `headless_s`: the whole headless lesson. `--quick` skips it.

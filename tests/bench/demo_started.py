@@ -48,7 +48,8 @@ async def _watch_gradebook(launcher: Any) -> None:
     launcher.open_as("omar")
     await _until(lambda: "omar" in launcher.windows and launcher.windows["omar"].is_signed_in)
     window = launcher.windows["omar"]
-    await _until(lambda: window.shell is not None)
+    await _until(lambda: window.shell is not None and window.shell.page.is_loaded)
+    _record("role")
     courses: list[int] = []
     while not courses:
         courses = [row.course for row in await list_courses(window.session) if row.content == COURSE]

@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import io
+import re
 import socket
 import subprocess
 import time
@@ -9,10 +11,12 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import date, timedelta
+from itertools import pairwise
 from pathlib import Path
 
 import psutil
 import pytest
+from pypdf import PdfReader
 
 from lms_desktop.cli.demo_node import EXIT_REFUSED
 from lms_desktop.client.attendance.register import load_register, school_today
@@ -48,6 +52,7 @@ from lms_desktop.demo.content import (
     halving,
     paper_test,
     posting,
+    sorting,
 )
 from lms_desktop.demo.content.people import CLASS, PASSPHRASE
 from lms_desktop.demo.content.timeline import Timeline, school_date, school_time
@@ -82,8 +87,22 @@ def test_the_prepared_key_is_the_real_argon2id_output() -> None:
 
 
 def test_no_two_students_submit_the_same_file() -> None:
-    for write in (answers.write_steps, answers.write_handshakes, answers.write_search, halving.write_halving):
+    for write in (
+        answers.write_steps,
+        answers.write_handshakes,
+        answers.write_search,
+        halving.write_halving,
+        sorting.write_sorting,
+    ):
         assert len({write(student.username).data for student in CLASS}) == len(CLASS)
+
+
+@pytest.mark.parametrize(("username", "mistakes"), [("mia", [1, 0, 0]), ("amara", [0, 0, 0])])
+def test_the_tours_homework_has_one_card_out_of_order(username: str, mistakes: list[int]) -> None:
+    pdf = PdfReader(io.BytesIO(sorting.write_sorting(username).data))
+    text = "".join(page.extract_text() for page in pdf.pages)
+    results = [map(int, cards.split(",")) for cards in re.findall(r"Result: (.+), after", text)]
+    assert [sum(left > right for left, right in pairwise(cards)) for cards in results] == mistakes
 
 
 @pytest.mark.parametrize("offset", range(7))
@@ -157,6 +176,7 @@ def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(sc
         first_step = await find_open_assignment(mia)
         work = await load_grading_list(omar, assignment=first_step.key)
         assert work.rubric is not None, "the tour's second step grades this work with a rubric"
+        assert sum(row.needs_grading for row in work.rows) == 20
         await check_administrator(await open_session(school, "ines"))
         check_loopback_only()
         first = school.nodes[0]

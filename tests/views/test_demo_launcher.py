@@ -71,6 +71,8 @@ def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
     assert "Opens as soon as" in launcher.captions["omar"].text()
     assert not find(launcher, "machine.A.power").isEnabled(), "power-off must be disabled during seeding"
     assert not find(launcher, "tour.power").isEnabled()
+    run.until(lambda: launcher.windows, timeout_s=SEED_TIMEOUT_S)
+    assert "Adding six weeks of work" in launcher.windows["omar"].bar.text()
     run.until(lambda: not launcher.tasks.is_running(SEED_TASK), timeout_s=SEED_TIMEOUT_S)
     run.until(lambda: sum(window.checked_index > 0 for window in launcher.windows.values()) == 2)
     assert all(window.is_signed_in for window in launcher.windows.values())

@@ -7,20 +7,20 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QFileDialog
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
-from lms_desktop.client.courses.course import get_assignment, list_courses
-from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.tutor import TutorRequest
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.launcher.window import SIZE, DemoLauncherWindow
 from lms_desktop.demo.school import DemoPerson, DemoSchool
+from lms_desktop.school.limits import CONVERSATION_ID_BYTES
 from lms_desktop.views.grading.grading_page import GradingPage
-from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.barrier import wait_for_render
-from tests.views.controls import press
+from tests.views.controls import press, wait_for_control
 from tests.views.runner import Runner, find, visible_text
 from tests.views.school import open_session
 
@@ -63,12 +63,20 @@ def submit_homework(run: Runner, launcher: DemoLauncherWindow) -> DemoAppWindow:
     press(run, mia, "submission.drop.choose")
     dialog = mia.findChild(QFileDialog)
     (name,) = dialog.directory().entryList(["*.*"], dialog.directory().Filter.Files)
-    assert name in mia.bar.text()
     dialog.fileSelected.emit(dialog.directory().filePath(name))
     dialog.reject()
     run.until(lambda: mia.shell.page.submit_panel.selection.can_submit)
     press(run, mia, "submission.submit")
     return mia
+
+
+async def store_unanswered_question(session: Session, course_id: int) -> None:
+    """Stop listening before the answer arrives. A timeout leaves the same kind of record."""
+    updates = aiter(
+        TutorRequest(session, course_id, None, bytes(CONVERSATION_ID_BYTES), "What is a pivot?", False)
+    )
+    await anext(updates)
+    await updates.aclose()
 
 
 @pytest.mark.parametrize(("role", "username"), [("teacher", "omar"), ("student", "mia"), ("it", "ines")])
@@ -123,39 +131,45 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, school: DemoSc
     launcher = open_launcher()
     mia = submit_homework(run, launcher)
     run.until(lambda: launcher.tour.done == {tour.SUBMIT})
-    run.until(lambda: "Next in the tour: Grade with a rubric" in mia.bar.text())
+    run.until(lambda: "Done" in mia.bar.text())
+    assert find(mia, "demo.next").text() == "Next: Grade with a rubric"
     submitted_to = mia.shell.page.assignment_id
-    mia.shell.navigate(Route("grades"))
-    mia.show_tour(launcher.tour)
-    assert "Done" not in mia.bar.text(), "the result belongs to the page on which the step was taken"
     instructor = run(open_session(school, "omar"))
     row = run(get_assignment(instructor, submitted_to))
     levels = (RubricItem(1, "Complete", row.content.points), RubricItem(2, "Missing", 0))
     rubric = Rubric((Criterion(1, "Content", CriterionKind.LEVELS, row.content.points, levels),))
     run(save_rubric(instructor, course=row.course, assignment=submitted_to, rubric=rubric))
 
-    press(run, launcher, "tour.grade")
+    press(run, mia, "demo.next")
     omar = window_of(run, launcher, "omar")
     page = omar.shell.page
     assert isinstance(page, GradingPage)
     assert page.assignment_id == submitted_to
     assert page._row.student == mia.session.person.number
-    rows = run(load_grading_list(omar.session, assignment=page.assignment_id)).rows
-    other = next(row for row in rows if row.grade is None and row.student != page._row.student)
-    run(save_grade_draft(omar.session, assignment=page.assignment_id, row=other, points=100, feedback=""))
-    wait_for_check(run, omar)
-    assert launcher.tour.done == {tour.SUBMIT}, "neither the button nor a grade without the rubric counts"
+    assert "one card is out of order" in omar.bar.text()
     run.until(omar.isActiveWindow)
-    for _criterion in page._grading_list.rubric.criteria:
-        QTest.keyClick(omar.focusWidget(), "1")
+    QTest.keyClick(omar.focusWidget(), "1")
+    press(run, omar, "grading.release")
+    release = wait_for_control(run, omar, "release.ok")
+    wait_for_check(run, omar)
+    assert launcher.tour.done == {tour.SUBMIT}, "a draft does not count"
+    release.click()
     run.until(lambda: tour.GRADE in launcher.tour.done)
+    run(wait_for_render(mia), timeout_s=None)
 
-    press(run, launcher, "tour.ask")
+    press(run, omar, "demo.next")
     run.until(lambda: mia.shell.page.objectName() == "page.ask")
-    assert mia.shell.page.course_id in [row.course for row in run(list_courses(mia.session))]
+    run(store_unanswered_question(mia.session, mia.shell.page.course_id))
+    wait_for_check(run, mia)
+    assert launcher.tour.done == {tour.SUBMIT, tour.GRADE}
     press(run, mia, "ask.send")
     run.until(lambda: tour.ASK in launcher.tour.done)
-    assert "3 of 4" in launcher.tour.progress.text()
+
+    press(run, launcher, "tour.read")
+    run.until(lambda: "Mia has her grade" in mia.bar.text())
+    run.until(lambda: mia.shell.page.assignment_id == submitted_to)
+    assert "Next:" not in visible_text(mia.bar)
+    assert "4 of 5" in launcher.tour.progress.text()
 
 
 @pytest.mark.usefixtures("cluster")
@@ -171,14 +185,19 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     assert mia.node.name != first.name
 
     step_button = find(launcher, "tour.power")
-    step_button.setFocus()
-    step_button.click()
+    press(run, launcher, "tour.ask")
+    press(run, mia, "demo.next")  # skips the tutor
     run.until(lambda: launcher.tour.done == {tour.POWER_OFF})
     second = watcher.leader
     assert second.term > first.term
     assert launcher.focusWidget() is step_button, "another key press must not reach a different button"
     assert f"{second.name} won election {second.term}." in picture.events.text()
     assert f"Class continues without computer {first.name}" in picture.headline.text()
+    step_button.click()
+    assert mia.step is tour.READ
+    run(wait_for_render(mia), timeout_s=None)
+    wait_for_check(run, mia)
+    assert tour.READ not in launcher.tour.done, "a sample grade does not count"
     assert submit_homework(run, launcher) is mia
     run.until(lambda: tour.SUBMIT in launcher.tour.done)
     assert watcher.states[first.name].applied < watcher.leader.applied

@@ -13,7 +13,7 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
-from lms_desktop.demo.content import answers, columns, halving, programming
+from lms_desktop.demo.content import answers, columns, halving, programming, sorting
 from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.demo.content.class_quiz import QuizLesson
 from lms_desktop.demo.content.guided_practice import PROBLEMS
@@ -26,6 +26,7 @@ from lms_desktop.demo.content.homework import (
     release,
     save_grades,
     schedule_submissions,
+    submit_homework,
 )
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC, SORTING_RUBRIC
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
@@ -62,6 +63,10 @@ SEARCH: Final = Homework(
 HALVES: Final = Homework(
     halving.TITLE, -2, halving.write_halving, late={"jonas": 1, "mateo": 1}, missing=("emil", "sander")
 )
+SORTING: Final = Homework(
+    sorting.TITLE, 2, sorting.write_sorting, missing=("mia", "emil", "jonas", "sander", "yusuf")
+)
+"""The tour's assignment, which is not due yet. The demo's user submits Mia's work."""
 _DAYS_TO_GRADE: Final = 2
 """The school days from a due date until the work is graded.
 
@@ -158,6 +163,8 @@ def _schedule_work(timeline: Timeline, classroom: Classroom) -> None:
     schedule_submissions(timeline, classroom, HALVES)
     timeline.at(school_time(-1, "15:20"), _release_first_halves, classroom)
     timeline.at(school_time(-1, "16:10"), save_grades, classroom, HALVES, _HALVES_DRAFTS)
+    classmates = [username for username in classroom.students if username not in SORTING.missing]
+    timeline.at(school_time(-1, "14:50"), submit_homework, classroom, SORTING, classmates)
 
 
 def _first_lesson(week: int) -> int:
@@ -210,7 +217,7 @@ async def _release_first_halves(classroom: Classroom) -> None:
 async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     await publish_reading(classroom, _SAMPLE["materials"][1])
     await publish_assignment(classroom, _sorting_reading())
-    worksheet = await publish_worksheet(classroom, _SAMPLE["assignments"][1], school_time(2, DUE_AT))
+    worksheet = await publish_worksheet(classroom, _SAMPLE["assignments"][1], SORTING.due)
     await rubrics.save_rubric(
         classroom.instructor, course=classroom.course, assignment=worksheet, rubric=SORTING_RUBRIC
     )

@@ -1,6 +1,5 @@
 """The students' PDFs for "Search by Halves". Two are bundled; the others each trace a list of their own."""
 
-import io
 import random
 import textwrap
 from collections.abc import Iterator, Sequence
@@ -8,12 +7,17 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final
 
-from reportlab.lib.pagesizes import A4
-from reportlab.pdfgen.canvas import Canvas
-
 from lms_desktop.assessment.rubrics import RubricSelection
 from lms_desktop.demo.content.homework import StudentWork
 from lms_desktop.demo.content.people import pick_by_performance
+from lms_desktop.demo.content.work_pdf import (
+    HEADING_FONT,
+    TABLE_FONT,
+    TEXT_FONT,
+    TITLE_FONT,
+    WorkLine,
+    render_work,
+)
 from lms_desktop.resources import resource
 
 TITLE: Final = "Search by Halves"
@@ -44,13 +48,7 @@ _BUNDLED: Final = {
     "mia": ("sample-halving-1.pdf", _QUALITIES[1]),
     "yusuf": ("sample-halving-2.pdf", _QUALITIES[1]),
 }
-_MARGIN_PT: Final = 62
 _LINE_CHARS: Final = 88
-_TITLE_FONT: Final = ("Helvetica-Bold", 18)
-_HEADING_FONT: Final = ("Helvetica-Bold", 13)
-_TEXT_FONT: Final = ("Helvetica", 11)
-_TABLE_FONT: Final = ("Courier", 10)
-_Line = tuple[tuple[str, int], str]
 
 
 @cache
@@ -62,24 +60,24 @@ def write_halving(username: str) -> StudentWork:
     else:
         quality = pick_by_performance(username, TITLE, _QUALITIES)
         numbers = sorted(random.Random(username).sample(range(2, 100, 2), 15))
-        data = _render([*_part_a(numbers, quality), *_parts_b_and_c(numbers, quality)])
+        data = render_work([*_part_a(numbers, quality), *_parts_b_and_c(numbers, quality)])
     return StudentWork(f"halves-{username}.pdf", data, quality.feedback, selections=quality.selections)
 
 
-def _part_a(numbers: Sequence[int], quality: _Quality) -> Iterator[_Line]:
-    yield _TITLE_FONT, TITLE
-    yield _HEADING_FONT, "Part A"
-    yield _TEXT_FONT, f"My list: {', '.join(map(str, numbers))}."
+def _part_a(numbers: Sequence[int], quality: _Quality) -> Iterator[WorkLine]:
+    yield TITLE_FONT, TITLE
+    yield HEADING_FONT, "Part A"
+    yield TEXT_FONT, f"My list: {', '.join(map(str, numbers))}."
     for question, wanted in enumerate((numbers[2], numbers[8] + 1), start=1):
-        yield _TEXT_FONT, f"{question}. Searching for {wanted}:"
-        yield _TABLE_FONT, "step   low  high  middle   comparison"
+        yield TEXT_FONT, f"{question}. Searching for {wanted}:"
+        yield TABLE_FONT, "step   low  high  middle   comparison"
         rows = _trace(numbers, wanted, has_slip=quality.trace == _ONE_SLIP and question == 1)
         for row in rows[:2] if quality.trace == _STEPS_MISSING else rows:
-            yield _TABLE_FONT, row
+            yield TABLE_FONT, row
     if _WRONG_WORST_CASE in quality.deductions:
-        yield _TEXT_FONT, "3. At most 8 steps, because only half of the list is searched."
+        yield TEXT_FONT, "3. At most 8 steps, because only half of the list is searched."
     else:
-        yield _TEXT_FONT, f"3. At most 4 steps: 15, 7, 3 and then 1 are left. {numbers[0]} needs all four."
+        yield TEXT_FONT, f"3. At most 4 steps: 15, 7, 3 and then 1 are left. {numbers[0]} needs all four."
 
 
 def _trace(numbers: Sequence[int], wanted: int, *, has_slip: bool) -> list[str]:
@@ -102,32 +100,20 @@ def _trace(numbers: Sequence[int], wanted: int, *, has_slip: bool) -> list[str]:
     return [*rows, f"Nothing is left, so {wanted} is not in the list."]
 
 
-def _parts_b_and_c(numbers: Sequence[int], quality: _Quality) -> Iterator[_Line]:
+def _parts_b_and_c(numbers: Sequence[int], quality: _Quality) -> Iterator[WorkLine]:
     first, second = numbers[:2]
-    yield _HEADING_FONT, "Part B"
-    yield _TEXT_FONT, f"1. Search for {second} in {first}, {second}. The middle is always 0, so low stays 0."
-    yield _TEXT_FONT, "2. Change low = middle to low = middle + 1."
+    yield HEADING_FONT, "Part B"
+    yield TEXT_FONT, f"1. Search for {second} in {first}, {second}. The middle is always 0, so low stays 0."
+    yield TEXT_FONT, "2. Change low = middle to low = middle + 1."
     if _NO_REASON not in quality.deductions:
         yield (
-            _TEXT_FONT,
+            TEXT_FONT,
             "The value stays between low and high. The range shrinks each time, so the loop ends.",
         )
-    yield _HEADING_FONT, "Part C"
+    yield HEADING_FONT, "Part C"
     advice = (
         "Finding a title takes at most 18 comparisons, but inserting one moves about 100,000 titles. "
         "I would collect each day's new titles and merge them in at night."
     )
     for line in textwrap.wrap(advice, _LINE_CHARS):
-        yield _TEXT_FONT, line
-
-
-def _render(lines: Sequence[_Line]) -> bytes:
-    output = io.BytesIO()
-    canvas = Canvas(output, pagesize=A4, invariant=True)
-    y = A4[1] - _MARGIN_PT
-    for (font, size), text in lines:
-        y -= 2.6 * size - 12  # larger type gets more space above it
-        canvas.setFont(font, size)
-        canvas.drawString(_MARGIN_PT, y, text)
-    canvas.save()
-    return output.getvalue()
+        yield TEXT_FONT, line

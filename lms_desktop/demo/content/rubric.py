@@ -36,7 +36,11 @@ SORTING_RUBRIC = Rubric(
             "Steps",
             CriterionKind.LEVELS,
             2000,
-            (RubricItem(1, "Every pass is shown", 2000), RubricItem(2, "Passes are missing", 1000)),
+            (
+                RubricItem(1, "Every round is correct", 2000),
+                RubricItem(5, "One card is out of order", 1700),
+                RubricItem(2, "Rounds are missing", 1000),
+            ),
         ),
         Criterion(
             2,

@@ -1,4 +1,4 @@
-"""The app's real window on one of the demo's computers, with a bar that leads back to the tour.
+"""The app's real window on one of the demo's computers, with a bar that guides the tour.
 
 It runs in the launcher's process, so the passphrase reaches the sign-in form without leaving memory.
 """
@@ -16,15 +16,14 @@ from PySide6.QtWidgets import QBoxLayout
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
-from lms_desktop.demo.launcher.tour import TourStep
+from lms_desktop.demo.launcher.tour import GRADE, NEXT_STEPS, WindowStep
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
 from lms_desktop.i18n import _
 from lms_desktop.school.machines.lifecycle import MAX_IDLE_MINUTES
-from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics
+from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, relabel
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.screen_reader import announce
 
@@ -37,14 +36,13 @@ class DemoAppWindow(AppWindow):
     """One person's app window. Call `release` after it has emitted `closed`, or in order to close it.
 
     Attributes:
-        step: The tour step that was last started in this window. It is cleared once the step is done and the
-            user has moved to another page.
-        start_index: The last log index when someone first signed in here, or 0 before that.
+        step: The tour step that was last started in this window.
         checked_index: The log index up to which the tour has looked for finished steps.
     """
 
     closed = Signal()
     tour_requested = Signal()
+    step_requested = Signal(object)
     sign_in_requested = Signal()
 
     def __init__(self, node: DemoNode, person: DemoPerson) -> None:
@@ -53,9 +51,7 @@ class DemoAppWindow(AppWindow):
         super().__init__(user_data, preferences, has_school=True, idle_minutes=MAX_IDLE_MINUTES)
         self.node = node
         self.person = person
-        self.step: TourStep | None = None
-        self._done_page: Page | None = None  # where the result of `step` was first shown
-        self.start_index = 0
+        self.step: WindowStep | None = None
         self.checked_index = 0
         self._sign_in_button = button(
             _("Sign in as {name}").format(name=escape_mnemonics(person.name)),
@@ -72,6 +68,9 @@ class DemoAppWindow(AppWindow):
         )
         self.bar = Banner(action=self._sign_in_button)
         self.bar.layout().addWidget(back)
+        self._next_button = button(_("Next"), "demo.next", kind="link", on_click=self._on_next)
+        self.bar.layout().addWidget(self._next_button)
+        self._next_button.hide()
         self.bar.layout().setContentsMargins(16, 2, 12, 2)
         self.bar.setMinimumHeight(BAR_HEIGHT)
         cast(QBoxLayout, self.layout()).insertWidget(0, self.bar)
@@ -114,36 +113,36 @@ class DemoAppWindow(AppWindow):
         while self.tasks.is_running(key):  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
 
-    def show_tour(self, tour: TourPanel) -> None:
-        """Update the bar with this window's step of the tour."""
-        self._forget_done_step(tour)
-        text, tone = self._describe_step(tour)
+    def show_tour(self, tour: TourPanel, *, progress: str, grading_tip: str) -> None:
+        """Update the bar with this window's step of the tour.
+
+        Args:
+            progress: What is still being set up, or "". It is shown until a step starts.
+            grading_tip: Says where the submitted work has its mistake, or is "".
+        """
+        text, tone = self._describe_step(tour, progress, grading_tip)
         if text != self.bar.text():
             self.bar.set_message(text, tone)
             announce(self.bar, text)
         is_idle = self.unlocked_session is None and not self.tasks.is_running("attempt")
         self._sign_in_button.setVisible(is_idle)
+        following = None if self.step is None else NEXT_STEPS.get(self.step)
+        self._next_button.setVisible(following is not None)
+        if following is not None:
+            relabel(self._next_button, _("Next: {step}").format(step=_(following.title)))
 
-    def _forget_done_step(self, tour: TourPanel) -> None:
-        """Show a step's result only until the user goes to another page."""
-        page = self.shell.page if self.shell is not None else None
-        if self.step not in tour.done:
-            self._done_page = None
-        elif self._done_page is None:
-            self._done_page = page
-        elif page is not self._done_page:
-            self.step = None
+    def _on_next(self) -> None:
+        if self.step is not None:
+            self.step_requested.emit(NEXT_STEPS[self.step])
 
-    def _describe_step(self, tour: TourPanel) -> tuple[str, str]:
+    def _describe_step(self, tour: TourPanel, progress: str, grading_tip: str) -> tuple[str, str]:
         if self.step is None:
             text = _("This is the real app, on demo computer {name}. Try anything.")
-            return text.format(name=self.node.name), "accent"
+            return progress or text.format(name=self.node.name), "accent"
         if self.step not in tour.done:
-            return _("{step}: {hint}").format(step=_(self.step.title), hint=_(self.step.hint)), "accent"
-        if tour.next_step is None:
-            return _("Done. {result}").format(result=_(self.step.result)), "success"
-        text = _("Done. {result} Next in the tour: {step}.")
-        return text.format(result=_(self.step.result), step=_(tour.next_step.title)), "success"
+            tip = grading_tip if self.step is GRADE else ""
+            return f"{tip} {_(self.step.hint)}".strip(), "accent"
+        return _("Done. {result}").format(result=_(self.step.result)), "success"
 
     def closeEvent(self, event: QCloseEvent) -> None:
         super().closeEvent(event)

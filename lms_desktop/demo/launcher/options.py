@@ -3,8 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from lms_desktop.demo.content import biology
-from lms_desktop.demo.course import TUTOR_QUESTION
+from lms_desktop.demo.content import algorithms
 
 
 @dataclass(frozen=True, slots=True)
@@ -13,11 +12,13 @@ class LauncherOptions:
 
     Attributes:
         course: The title of the course in which the tour asks `question`.
+        homework: The name and content of the file that the tour submits, or None for Mia's sorted cards.
         model: The language model that the button adds: a catalogue name or a Hugging Face repository.
         constraints: pip's constraints file, if the button may install the tutor add-on with pip.
     """
 
-    course: str = biology.COURSE.title
-    question: str = TUTOR_QUESTION
+    course: str = algorithms.COURSE.title
+    question: str = "How does insertion sort work?"
+    homework: tuple[str, bytes] | None = None
     model: str = "smollm3"
     constraints: Path | None = None

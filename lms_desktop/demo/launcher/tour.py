@@ -1,13 +1,14 @@
 """The tour's steps: where each one starts, and how the school's records show that it was done.
 
-Only log entries after the window's first sign-in, and after the sample work and grades, count.
+Only log entries after the user's first sign-in, and after the sample work and grades, count.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -16,24 +17,27 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.receipts import load_receipt
+from lms_desktop.demo.content.sorting import write_sorting
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import SubmissionType, get_assignment
-from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.school.grading.grades import list_assignment_grades, list_grades_by_id
 from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.school.submissions.submission_status import (
     list_grading_summaries,
     list_outstanding_assignments,
+    list_student_statuses,
 )
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.school.tutor.tutor import list_author_exchanges
+from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.views.screen.page import Route
 
 if TYPE_CHECKING:
     from lms_desktop.views.shell.shell import Shell
 
-HOMEWORK: Final = "homework.pdf"
+MISTAKE_TIP: Final = N_("Look at her first result: one card is out of order.")
 POLL_S: Final = 0.05
 
 
@@ -42,15 +46,13 @@ class TourStep:
     """A task that the demo's tour suggests. Its texts are stored untranslated.
 
     Attributes:
-        hint: Says where to click.
-        result: Replaces the hint once the step is done.
+        summary: Its part of the story, in one short line.
         action: The text of the step's button.
     """
 
     name: str
     title: str
-    hint: str
-    result: str
+    summary: str
     action: str
 
 
@@ -59,28 +61,26 @@ class WindowStep(TourStep):
     """A step that is taken in the window of `username`.
 
     Attributes:
+        hint: Says where to click.
+        result: Replaces the hint once the step is done.
         show_page: Opens the page on which it starts, if the school has one.
         has_happened: Returns whether a session's user did it after the given log index.
     """
 
+    hint: str
+    result: str
     username: str
     show_page: Callable[[Shell, LauncherOptions], Awaitable[None]]
     has_happened: Callable[[Session, int], Awaitable[bool]]
 
 
-def provide_homework(school: DemoSchool) -> Path:
-    """Return a folder with a small PDF for the user to submit, creating both the first time."""
-    from reportlab.pdfgen.canvas import Canvas  # slow to import
-
+def provide_homework(school: DemoSchool, options: LauncherOptions) -> Path:
+    """Return a folder with the file for the user to submit, creating both the first time."""
     folder = school.folder / "documents"
     if not folder.exists():
+        name, data = options.homework or ("homework.pdf", write_sorting(SUBMIT.username).data)
         folder.mkdir(exist_ok=True)
-        page = Canvas(str(folder / HOMEWORK))
-        page.setFontSize(24)
-        page.drawString(72, 740, _("My homework"))
-        page.setFontSize(12)
-        page.drawString(72, 710, _("This file was encrypted, signed and copied to the school's computers."))
-        page.save()
+        (folder / name).write_bytes(data)
     return folder
 
 
@@ -111,11 +111,13 @@ async def _has_receipt(session: Session, after: int) -> bool:
 
 
 async def _find_submitted_work(session: Session) -> Route | None:
-    """Return the grading page of the newest submission by the first step's student, unless it is graded."""
+    """Return the grading page of the first step's submission, unless its grade has been released."""
     for student in await session.query(list_keys_by_username, SUBMIT.username):
         for newest in (await session.query(list_student_submissions, student.person, ()))[:1]:
             work = await load_grading_list(session, assignment=newest.assignment, students=[student.person])
-            if work.rubric is not None and any(row.needs_grading for row in work.rows):
+            if work.rubric is not None and any(
+                row.needs_grading or row.has_unreleased_changes for row in work.rows
+            ):
                 return Route("grading", newest.assignment, newest.course_title, student.person)
     return None
 
@@ -137,15 +139,10 @@ async def _show_ungraded_work(shell: Shell, options: LauncherOptions) -> None:
             return
 
 
-async def _has_rubric_grade(session: Session, after: int) -> bool:
+async def _has_released_grade(session: Session, after: int) -> bool:
     for summary in await session.query(list_grading_summaries, session.person.number, ()):
         grades = await session.query(list_assignment_grades, summary.assignment)
-        students = [grade.student for grade in grades if grade.position > after]
-        if not students:
-            continue
-        graded = await load_grading_list(session, assignment=summary.assignment, students=students)
-        saved = [row.saved_grade for row in graded.rows if row.saved_grade is not None]
-        if any(not score.selection.automatic for grade in saved for score in grade.scores):
+        if any(grade.position > after and grade.released is not None for grade in grades):
             return True
     return False
 
@@ -170,48 +167,75 @@ async def _has_tutor_answer(session: Session, after: int) -> bool:
         return False
     for course in await list_courses(session):
         exchanges = await session.query(list_author_exchanges, session.person.number, course.course, 0)
+        answers = [row for row in exchanges if row.status is AnswerStatus.ANSWERED]
         # The sample questions are asked last, in other client sessions, while windows may be open.
-        if any(row.position > after and row.client_session == session.client_session for row in exchanges):
+        if any(row.position > after and row.client_session == session.client_session for row in answers):
             return True
     return False
 
 
+async def _show_own_work(shell: Shell, options: LauncherOptions) -> None:
+    session = shell.session
+    for newest in (await session.query(list_student_submissions, session.person.number, ()))[:1]:
+        shell.navigate(Route("assignment", newest.assignment, newest.course_title))
+
+
+async def _has_read_grade(session: Session, after: int) -> bool:
+    statuses = await session.query(list_student_statuses, session.person.number, ())
+    seen = tuple(row.released for row in statuses if row.released is not None and not row.has_unread_grade)
+    return any(grade.position > after for grade in await session.query(list_grades_by_id, seen))
+
+
 SUBMIT: Final = WindowStep(
-    "submit",
-    N_("Submit and get a receipt"),
-    N_("Click “Choose files”, open homework.pdf, then click “Submit”."),
-    N_("The signed receipt proves what was submitted, and when."),
-    N_("Open the assignment"),
-    STUDENTS[0].username,
-    _show_open_assignment,
-    _has_receipt,
+    name="submit",
+    title=N_("Submit and get a receipt"),
+    summary=N_("Mia hands in her homework."),
+    action=N_("Open the assignment"),
+    hint=N_("Click “Choose files”, open Mia's homework, then click “Submit”."),
+    result=N_("The signed receipt proves what was submitted, and when."),
+    username=STUDENTS[0].username,
+    show_page=_show_open_assignment,
+    has_happened=_has_receipt,
 )
 GRADE: Final = WindowStep(
-    "grade",
-    N_("Grade with a rubric"),
-    N_("On the right, click one line under each criterion. The grade saves itself."),
-    N_("The grade is a draft until the teacher releases it."),
-    N_("Open ungraded work"),
-    INSTRUCTOR.username,
-    _show_ungraded_work,
-    _has_rubric_grade,
+    name="grade",
+    title=N_("Grade with a rubric"),
+    summary=N_("Her teacher checks it and releases a grade."),
+    action=N_("Open ungraded work"),
+    hint=N_("Click one line under each criterion, then “Release”."),
+    result=N_("The grade is signed, and no other student can read it."),
+    username=INSTRUCTOR.username,
+    show_page=_show_ungraded_work,
+    has_happened=_has_released_grade,
 )
 ASK: Final = WindowStep(
-    "ask",
-    N_("Ask the tutor"),
-    N_("A question is ready at the bottom. Click “Ask”, or type your own."),
-    N_("The tutor answers from the course, and cites the page."),
-    N_("Open the tutor"),
-    STUDENTS[0].username,
-    _show_tutor,
-    _has_tutor_answer,
+    name="ask",
+    title=N_("Ask the tutor"),
+    summary=N_("Meanwhile, Mia wonders if she got it right."),
+    action=N_("Open the tutor"),
+    hint=N_("A question is ready at the bottom. Click “Ask”, or type your own."),
+    result=N_("The tutor answers from the course, and cites the page."),
+    username=STUDENTS[0].username,
+    show_page=_show_tutor,
+    has_happened=_has_tutor_answer,
 )
 POWER_OFF: Final = TourStep(
-    "power",
-    N_("Power off the leader"),
-    N_("Cut its power, and watch the other two elect a new leader."),
-    N_("Nothing was lost. Submit or grade again: class continues."),
-    N_("Power off the leader"),
+    name="power",
+    title=N_("Power off the leader"),
+    summary=N_("One computer fails. The others take over."),
+    action=N_("Power off the leader"),
 )
-WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK)
-STEPS: Final = (*WINDOW_STEPS, POWER_OFF)
+READ: Final = WindowStep(
+    name="read",
+    title=N_("Read the grade"),
+    summary=N_("Mia's work and her grade are still there."),
+    action=N_("Open the grade"),
+    hint=N_("Mia's new grade appears once you have submitted her homework and released its grade."),
+    result=N_("Mia has her grade. That is the end of the tour: now try anything."),
+    username=STUDENTS[0].username,
+    show_page=_show_own_work,
+    has_happened=_has_read_grade,
+)
+WINDOW_STEPS: Final = (SUBMIT, GRADE, ASK, READ)
+STEPS: Final = (SUBMIT, GRADE, ASK, POWER_OFF, READ)
+NEXT_STEPS: Final[Mapping[TourStep, TourStep]] = dict(pairwise(STEPS))

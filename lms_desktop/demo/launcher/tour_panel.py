@@ -45,18 +45,13 @@ class TourPanel(Card):
             header.addWidget(attach_menu(button(_("&More to try"), "tour.more"), "tour.more", entries))
         self.body.addLayout(header)
         self.rows = {step: TourRow(step, number, on_start) for number, step in enumerate(STEPS, 1)}
-        texts = (*(_(step.action) for step in STEPS), _("Continue as student"))
+        texts = (*(_(step.action) for step in STEPS), _("Next"))
         width = max(map(self.fontMetrics().horizontalAdvance, texts)) + BUTTON_PADDING
         for row in self.rows.values():
             row.button.setMinimumWidth(width)
             self.body.addWidget(divider())
             self.body.addLayout(row.layout, 1)
         self._show_progress()
-
-    @property
-    def next_step(self) -> TourStep | None:
-        """The first step that is not done."""
-        return next((step for step in STEPS if step not in self.done), None)
 
     def tick_off(self, step: TourStep) -> None:
         """Mark a step as done."""
@@ -65,14 +60,14 @@ class TourPanel(Card):
         self.done.add(step)
         self.rows[step].show_done()
         if step is POWER_OFF:
-            relabel(self.rows[step].button, _("Continue as student"))
+            relabel(self.rows[step].button, _("Next"))
         self._show_progress()
         announce(self, _("Done: {step}").format(step=_(step.title)))
 
     def _show_progress(self) -> None:
         self.progress.setText(_("{done} of {count} done").format(done=len(self.done), count=len(STEPS)))
         restyle(self.progress, tone="success" if self.done else "")
-        if self.next_step is None:
+        if self.done.issuperset(STEPS):
             self._title.setText(_("You have finished the tour"))
 
 
@@ -82,16 +77,14 @@ class TourRow:
     def __init__(self, step: TourStep, number: int, on_start: Callable[[TourStep], None]) -> None:
         self._step = step
         self._mark = IconLabel("circle", "muted", 22)
-        self._text = label(_(step.hint), "muted", wrap=True)
-        self._text.setMinimumHeight(2 * self._text.fontMetrics().lineSpacing() + 2)
+        self._text = label(_(step.summary), "muted", wrap=True)
         self.button = button(_(step.action), f"tour.{step.name}", on_click=lambda: on_start(step))
-        self.button.setAccessibleDescription(f"{_(step.title)}. {_(step.hint)}")
+        self.button.setAccessibleDescription(f"{_(step.title)}. {_(step.summary)}")
         title = label(f"{number}. {_(step.title)}", "strong", wrap=True)
         self.layout = hbox(self._mark, vbox(title, self._text, gap=0), self.button, gap=12, stretch=1)
 
     def show_done(self) -> None:
-        """Replace the hint with the step's result."""
+        """Show the step as done."""
         self._mark.set_icon("check-circle", "success")
-        self._text.setText(_(self._step.result))
         restyle(self._text, tone="success")
         self.button.setAccessibleDescription(_("Done: {step}").format(step=_(self._step.title)))

@@ -18,7 +18,17 @@ from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
 from lms_desktop.demo.launcher.detours import DETOURS, Detour
 from lms_desktop.demo.launcher.model_button import ModelCard
 from lms_desktop.demo.launcher.options import LauncherOptions
-from lms_desktop.demo.launcher.tour import POWER_OFF, WINDOW_STEPS, TourStep, WindowStep, provide_homework
+from lms_desktop.demo.launcher.tour import (
+    MISTAKE_TIP,
+    NEXT_STEPS,
+    POWER_OFF,
+    READ,
+    SUBMIT,
+    WINDOW_STEPS,
+    TourStep,
+    WindowStep,
+    provide_homework,
+)
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS
 from lms_desktop.demo.week_six import WeekSixSchool
@@ -72,6 +82,7 @@ class DemoLauncherWindow(QWidget):
         self._requests: dict[str, WindowStep | Detour | None] = {}  # waiting for the school, by username
         self._power_cuts: dict[str, str] = {}  # the computer with which a window closed, by username
         self._seed_step = ""  # empty unless the school is being created
+        self._start_index = 0  # the last log index when the user first signed in
         self.watcher = ClusterWatcher(school.nodes)
         self.status = label("", "muted", wrap=True)
         self.progress = named(QProgressBar(), "launcher.progress", _("Setting up the school"))
@@ -181,25 +192,29 @@ class DemoLauncherWindow(QWidget):
             if not window.node.is_alive:
                 self._power_cuts[username] = window.node.name
                 self._release(username)
-            elif not self._seed_step and not self.tasks.is_running(f"check {username}"):
+            elif self._has_sample_work and not self.tasks.is_running(f"check {username}"):
                 self._check_steps_soon(window)
         self._refresh()
 
     def _check_steps_soon(self, window: DemoAppWindow) -> None:
         index = self.watcher.states[window.node.name].applied
-        if window.start_index and index != window.checked_index and window.unlocked_session is not None:
+        if self._start_index and index != window.checked_index and window.unlocked_session is not None:
             self.tasks.start(self._check_steps(window, index), key=f"check {window.person.username}")
 
     async def _check_steps(self, window: DemoAppWindow, index: int) -> None:
         session = window.unlocked_session
         if session is None:
             return
-        after = max(window.start_index, self.school.sample_work_index)
+        after = max(self._start_index, self.school.sample_work_index)
+        started = window.step
         with contextlib.suppress(ClientError):  # the next poll tries again
             for step in WINDOW_STEPS:
+                if step is READ and started is not READ:
+                    continue  # A page that was left open behind other windows also marks a grade as seen.
                 if step not in self.tour.done and await step.has_happened(session, after):
                     self.tour.tick_off(step)
-            window.checked_index = index
+            if window.step is started:
+                window.checked_index = index
 
     def _refresh(self) -> None:
         self._open_requested_windows()
@@ -209,8 +224,10 @@ class DemoLauncherWindow(QWidget):
         self._accounts.setEnabled(self._can_open and bool(self.school.people))
         for _name, person, _icon, _text, caption in ROLES:
             self.captions[person.username].setText(self._caption(person.username, caption, person.name))
+        has_mistake = SUBMIT in self.tour.done and self._options.homework is None
+        tip = _(MISTAKE_TIP) if has_mistake else ""
         for window in self.windows.values():
-            window.show_tour(self.tour)
+            window.show_tour(self.tour, progress=self._seed_step, grading_tip=tip)
 
     def _caption(self, username: str, default: str, name: str) -> str:
         if username in self._requests:
@@ -239,6 +256,11 @@ class DemoLauncherWindow(QWidget):
     def _can_open(self) -> bool:
         return self.school.has_courses or not self._seed_step
 
+    @property
+    def _has_sample_work(self) -> bool:
+        """Whether the tour can start. It does not wait for the other computers to join."""
+        return self.school.sample_work_index > 0 or not self._seed_step
+
     def _find_person(self, username: str) -> DemoPerson | None:
         return next((person for person in self.school.people if person.username == username), None)
 
@@ -248,13 +270,14 @@ class DemoLauncherWindow(QWidget):
         for username, step in list(self._requests.items()):
             person = self._find_person(username)
             node = self._choose_node()
-            lacks_content = step is not None and bool(self._seed_step)
+            lacks_content = step is not None and not self._has_sample_work
             if person is None or node is None or lacks_content:
                 continue
             del self._requests[username]
             window = self.windows.get(username) or self._create_window(node, person)
             if step is not None:
                 window.step = step if isinstance(step, WindowStep) else None
+                window.checked_index = 0
             window.show()
             bring_to_front(window)
             window.tasks.start(self._sign_in(window, step), key="demo")
@@ -274,6 +297,7 @@ class DemoLauncherWindow(QWidget):
         window = DemoAppWindow(node, person)
         window.closed.connect(lambda: self._release(person.username))
         window.tour_requested.connect(lambda: bring_to_front(self))
+        window.step_requested.connect(self._start_step)
         window.sign_in_requested.connect(lambda: self.open_as(person.username))
         self.windows[person.username] = window
         self._power_cuts.pop(person.username, None)
@@ -282,10 +306,10 @@ class DemoLauncherWindow(QWidget):
     async def _sign_in(self, window: DemoAppWindow, step: WindowStep | Detour | None) -> None:
         if not await window.sign_in():
             return
-        if not window.start_index:
+        if not self._start_index:
             status = await window.session.status()
-            window.start_index = max(status.commit, self.watcher.last_index)
-        set_default_folder(await asyncio.to_thread(provide_homework, self.school))
+            self._start_index = max(status.commit, self.watcher.last_index)
+        set_default_folder(await asyncio.to_thread(provide_homework, self.school, self._options))
         if isinstance(step, WindowStep):
             await step.show_page(window.shell, self._options)
         elif step is not None and (route := await step.find_route(window.session)):
@@ -302,11 +326,19 @@ class DemoLauncherWindow(QWidget):
     # The tour and the power buttons
 
     def _start_step(self, step: TourStep) -> None:
-        leader = self.watcher.leader
         if isinstance(step, WindowStep):
             self.open_as(step.username, step)
         elif step in self.tour.done:
-            self.open_as(STUDENTS[0].username)
+            self._start_step(NEXT_STEPS[step])
+        else:
+            self._power_off_leader()
+
+    def _power_off_leader(self) -> None:
+        bring_to_front(self)
+        self.tour.rows[POWER_OFF].button.setFocus()
+        leader = self.watcher.leader
+        if self._seed_step:
+            self.messages.info(_("The other computers are still joining."), hint=_("Try again in a moment."))
         elif leader is not None and self.school.node(leader.name).is_alive:
             self._toggle_power(leader.name)
         else:
