@@ -43,6 +43,12 @@ nav:
       - guides/gateway.md
       - guides/updating.md
       - guides/windows-checklist.md
+  - Other languages:
+      - daily-work/es.md
+      - daily-work/fr.md
+      - daily-work/pt_BR.md
+      - daily-work/ar.md
+      - daily-work/hi.md
   - Design:
       - architecture.md
       - tutor.md

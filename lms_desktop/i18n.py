@@ -43,6 +43,7 @@ class _ActiveLanguage:
     tag: str
     catalogue: gettext.NullTranslations
     separators: tuple[str, str] | None = None  # decimal and thousands, if a region has been set
+    school_region: str = ""
 
 
 _active = _ActiveLanguage(SOURCE_LANGUAGE, gettext.NullTranslations())  # replaced atomically
@@ -103,14 +104,19 @@ def _load_babel() -> None:
         os.environ["TZ"] = "UTC"  # The C library treats an invalid value the same way.
 
 
-def set_regional_separators(language: str, decimal: str, group: str) -> None:
-    """Write numbers as one region of `language` does: Spanish has "7,5", but Mexico has "7.5".
+def set_school_region(tag: str, decimal: str, group: str) -> None:
+    """Follow a locale such as "es_MX". Spanish writes "7,5", but Mexico writes "7.5".
 
-    If `language` is not the active one, the active language's own separators apply.
+    If its language is not the active one, the active language's own separators apply.
     """
     global _active
-    is_active = find_language(language) == _active.tag
-    _active = replace(_active, separators=(decimal, group) if is_active else None)
+    is_active = find_language(tag) == _active.tag
+    _active = replace(_active, separators=(decimal, group) if is_active else None, school_region=tag)
+
+
+def school_region() -> str:
+    """Return the locale tag that the school has chosen, or "" if none is known."""
+    return _active.school_region
 
 
 def english_language_name(code: str) -> str:

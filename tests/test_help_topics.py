@@ -5,11 +5,13 @@ from functools import cache
 from urllib.parse import unquote
 
 import pytest
+from babel.messages.pofile import read_po
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Role
 from lms_desktop.documents.preview.content import AttachedImage, Markup
-from lms_desktop.resources import DOCUMENTATION
+from lms_desktop.i18n import available_languages
+from lms_desktop.resources import DOCUMENTATION, resource
 from lms_desktop.views.courses.course_page import TABS
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.help import topics
@@ -65,4 +67,13 @@ def test_a_missing_guide_says_what_to_do() -> None:
     ],
 )
 def test_search_finds_the_section_for_the_role(role: Role, query: str, title: str) -> None:
-    assert HelpIndex(role).find(query)[0].title == title
+    assert HelpIndex(role, "en").find(query)[0].title == title
+
+
+@pytest.mark.lint
+@pytest.mark.parametrize("language", sorted(available_languages().keys() - {"en"}))
+def test_the_translated_page_names_the_buttons_as_the_app_does(language: str) -> None:
+    with resource("translations", language, "LC_MESSAGES", "messages.po").open("rb") as file:
+        labels = {str(message.string).replace("&", "").rstrip(".").strip() for message in read_po(file)}
+    text = (DOCUMENTATION / topics.translated_guide(language)).read_text("utf-8")
+    assert set(re.findall(r"\*\*(.+?)\*\*", text)) - labels == set()

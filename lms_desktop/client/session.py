@@ -25,7 +25,7 @@ from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.link import ConnectionChanged, Event, Link, with_edits_of
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock, is_pin
-from lms_desktop.i18n import _, set_regional_separators
+from lms_desktop.i18n import _, set_school_region
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import (
     MAX_BATCH_COMMANDS,
@@ -424,7 +424,7 @@ class Session:
 
     def _set_school_locale(self, locale: Locale) -> None:
         self.school_locale: Locale = locale
-        set_regional_separators(locale.language, locale.decimal, locale.group)
+        set_school_region(locale.tag, locale.decimal, locale.group)
 
     async def refresh_settings(self) -> None:
         """Reload the school's settings and rules version from the ledger."""

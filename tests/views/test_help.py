@@ -4,6 +4,7 @@ from PySide6.QtCore import Qt, QUrl
 from PySide6.QtTest import QTest
 
 from lms_desktop.views.help.dialog import HelpDialog
+from tests.screens.languages import use_language
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor, OpenApp
 
@@ -103,3 +104,26 @@ def test_search_suits_the_role(open_app: OpenApp) -> None:
     ):
         assert title in search(ines, query)
         assert title not in search(mia, query)
+
+
+def test_help_and_search_speak_spanish(open_app: OpenApp, qapp) -> None:
+    omar = open_app("A").sign_in("omar")
+    use_language(qapp, "es")
+    omar.press("header.help")
+    dialog = loaded_help(omar)
+    assert top_line(dialog) == "El trabajo diario"
+    omar.press("help.contents")
+    omar.wait_until(lambda: dialog.topic == "index.md")
+    omar.press("help.translated")
+    omar.wait_until(lambda: top_line(dialog) == "El trabajo diario")
+    omar.press("help.ok")
+    omar.press("header.search")
+    for query, action in (
+        ("notas", "Calificaciones"),
+        ("pasar lista", "Tomar asistencia"),
+        ("copia de seguridad", "Respaldar en memoria USB"),
+        ("examen", "Nuevo cuestionario"),
+    ):
+        titles = search(omar, query)
+        assert action in titles
+        assert any(title.startswith("Docentes") for title in titles)

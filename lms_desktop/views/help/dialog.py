@@ -9,10 +9,10 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.documents.preview.content import AttachedImage, ImageOutput, RichText
 from lms_desktop.documents.preview.embeds import render_image_file
-from lms_desktop.i18n import _, current_language
+from lms_desktop.i18n import _, available_languages, current_language, is_right_to_left
 from lms_desktop.resources import DOCUMENTATION
 from lms_desktop.views.help.guides import heading_anchor, render_guide
-from lms_desktop.views.help.topics import CONTENTS
+from lms_desktop.views.help.topics import CONTENTS, translated_guide
 from lms_desktop.views.viewer.find_bar import TextFindBar
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import button, icon_button, label, shortcut
@@ -97,8 +97,14 @@ class HelpDialog(Dialog):
         find = icon_button("search", "help.search", _("Find in this document"), find_bar.open_bar)
         for control in (self._back, contents, find):
             self.header.addWidget(control)
-        if current_language() != "en":
-            self.footer.insertWidget(0, label(_("The guides are in English."), "muted"))
+        self._english_note = label(_("The guides are in English."), "muted")
+        self.footer.insertWidget(0, self._english_note)
+        self._english_note.hide()
+        if translated := translated_guide(current_language()):
+            name = available_languages()[current_language()]
+            self.footer.insertWidget(
+                0, button(name, "help.translated", on_click=lambda: self.show_topic(translated))
+            )
         self.add(find_bar)
         self.body.addWidget(self.view, 1)
         self.resize(PREFERRED_SIZE.boundedTo(self._available_size()))
@@ -121,6 +127,9 @@ class HelpDialog(Dialog):
     async def _load(self, topic: str, block: int | None = None) -> None:
         path, _separator, anchor = topic.partition("#")
         self.view.update_content(await asyncio.to_thread(render_guide, path))
+        language = next((tag for tag in available_languages() if translated_guide(tag) == path), "en")
+        self.view.fix_direction(is_rtl=is_right_to_left(language))
+        self._english_note.setVisible(language == "en" and current_language() != "en")
         self.view.scroll_to_block(self.view.find_heading(anchor) if block is None else block)
         self.view.setFocus()
         self.topic = topic

@@ -1,8 +1,10 @@
 """Declares which section of the guides explains each screen, and which guides suit each role."""
 
 from lms_desktop.client.session import Role
+from lms_desktop.i18n import SOURCE_LANGUAGE, current_language
 
 CONTENTS = "index.md"
+_DASHBOARDS = ("student", "instructor", "administrator")
 
 PAGE_TOPICS = {
     "student": "guides/student.md#see-what-is-due",
@@ -193,8 +195,16 @@ SEARCHED_GUIDES = {
 }
 
 
+def translated_guide(language: str) -> str | None:
+    """Return the page about the daily work in an interface language. English has the full guides instead."""
+    return None if language == SOURCE_LANGUAGE else f"daily-work/{language}.md"
+
+
 def page_topic(key: str, role: Role) -> str:
     """Return the topic for a route name or a `Page.help_key`."""
+    translated = translated_guide(current_language())
+    if translated and key in _DASHBOARDS:
+        return translated
     if role is Role.STUDENT and key in STUDENT_TOPICS:
         return STUDENT_TOPICS[key]
     return PAGE_TOPICS.get(key, CONTENTS)

@@ -17,7 +17,16 @@ from lms_desktop.school import limits
 from lms_desktop.school.machines.machines import TokenRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, vbox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    label,
+    more_button,
+    named,
+    vbox,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
@@ -43,8 +52,14 @@ class ProvisioningDialog(Dialog):
         self._trust_warning = Banner("", "warning")
         self.uses = _create_spin_box("provisioning.uses", _("Maximum number of computers"), 30, 1000)
         self._uses_field = QWidget()
-        self._uses_field.setLayout(vbox(form_field(_("&Maximum computers"), self.uses)))
+        self._uses_field.setLayout(vbox(form_field(_("Maximum computers"), self.uses)))
         self.days = _create_spin_box("provisioning.days", _("Days until it expires"), 7, 400)
+        validity = hbox(self._uses_field, form_field(_("Valid for (&days)"), self.days), None, gap=16)
+        options = wrap_layout(
+            vbox(form_field(_("&Label"), self.label), form_field(_("Computer &type"), self.kind), validity)
+        )
+        self._more = more_button("provisioning.more", options)
+        self._more.toggled.connect(lambda: self.fit_to_content())
         self.add(
             label(
                 _(
@@ -54,20 +69,16 @@ class ProvisioningDialog(Dialog):
                 "muted",
                 wrap=True,
             ),
-            form_field(_("&Label"), self.label),
-            form_field(_("Computer &type"), self.kind),
             self._explanation,
-            hbox(
-                self._uses_field,
-                form_field(_("Valid for (&days)"), self.days),
-                None,
-                gap=16,
-            ),
+            hbox(self._more, None),
+            options,
         )
         self.add_status(self._trust_warning)
         self._on_kind()
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_destination)
+        for changed in (self.label.textChanged, self.uses.valueChanged, self.days.valueChanged):
+            changed.connect(lambda: self._more.setChecked(True))  # Restored input must not stay hidden.
         FormAutosave(self, context, "new")
         self.tasks.start(self._load(), on_error=self.show_error)
 
@@ -95,10 +106,7 @@ class ProvisioningDialog(Dialog):
                 "at every start. Its old entry expires within a day. Guests are never used for storage."
             )
             if guests
-            else _(
-                "Use the same file on each computer, including frozen ones that keep their data on an "
-                "unfrozen volume. Delete it once they have all joined."
-            )
+            else _("Use the same file on each computer. Delete it once they have all joined.")
         )
         self._show_trust_warning()
 

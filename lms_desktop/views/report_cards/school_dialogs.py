@@ -40,7 +40,7 @@ from lms_desktop.views.widgets.fields import DropDown
 
 TEXT_HEIGHT = 100
 MAX_NAMED_COURSES = 10
-_SCALES = {
+SCALE_NAMES = {
     CardScale.COURSE: N_("Per cent, with each course's grade"),
     CardScale.PERCENT: N_("Per cent"),
     CardScale.TWENTY: N_("Out of 20"),
@@ -111,7 +111,7 @@ class CardStyleDialog(Dialog):
         self._scale.currentIndexChanged.connect(
             lambda _index: self._levels.setEnabled(self._scale.currentData() != CardScale.COURSE)
         )
-        for scale, name in _SCALES.items():
+        for scale, name in SCALE_NAMES.items():
             self._scale.addItem(_(name), scale.value)
         self._scale.setCurrentIndex(self._scale.findData(style.scale.value))
         self._rounding = DropDown("card_style.rounding", _("Rounding"))

@@ -6,19 +6,31 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from PySide6.QtWidgets import QLineEdit, QPushButton, QTabWidget, QWidget
+from PySide6.QtWidgets import QGridLayout, QLabel, QLineEdit, QPushButton, QTabWidget, QWidget
 
+from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.class_teachers import is_records_keeper
+from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.people.people import edit_school
+from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.languages import describe_safety_languages
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.audit.retention import get_retention
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE, MAX_IDLE_MINUTES
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.report_cards.card_style import get_card_style
+from lms_desktop.school.report_cards.class_teachers import get_records_keeper
 from lms_desktop.views.audit.erasure import RetentionDialog
 from lms_desktop.views.cohorts.class_teachers import RecordsKeeperDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
-from lms_desktop.views.report_cards.school_dialogs import open_card_style, open_close_term, open_reopen_term
+from lms_desktop.views.report_cards.school_dialogs import (
+    SCALE_NAMES,
+    open_card_style,
+    open_close_term,
+    open_reopen_term,
+)
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.safety import SafetyCard
@@ -26,6 +38,7 @@ from lms_desktop.views.widgets.common import (
     LayoutItem,
     ScrollPage,
     button,
+    divider,
     hbox,
     label,
     named,
@@ -35,7 +48,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import check_box, form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
-from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH, FlowLayout
+from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH
 from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.years.calendar_dialog import open_calendar
 
@@ -43,7 +56,7 @@ IDLE_MINUTES = (2, 5, 10, 15, MAX_IDLE_MINUTES)
 
 
 class SchoolSettingsPage(Page):
-    """One form in several tabs, with buttons for the settings that have their own dialog."""
+    """One form in several tabs, with a row for each setting that has its own dialog."""
 
     reload_on = Changes.SCHOOL
 
@@ -80,6 +93,16 @@ class SchoolSettingsPage(Page):
         scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
         self.language = LocaleField("school.locale", "", hint=scope)
         self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
+        return [
+            form_field(_("&Name"), self.name),
+            form_field(_("&Time zone"), self.zone, zone_hint),
+            self.language,
+            self.by_surname,
+            divider(),
+            self._build_dialog_rows(),
+        ]
+
+    def _build_dialog_rows(self) -> QWidget:
         terms = self._dialog_button(_("School calen&dar ..."), "settings.terms", self._edit_terms)
         access = self._dialog_button(_("&Access settings ..."), "settings.access", self._edit_access)
         access.setToolTip(_("Let students work from home, or sign in with their school account."))
@@ -98,13 +121,16 @@ class SchoolSettingsPage(Page):
         cards = self._dialog_button(
             _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
         )
-        return [
-            FlowLayout(terms, close, reopen, cards, keeper, access, retention, align_left=True),
-            form_field(_("&Name"), self.name),
-            form_field(_("&Time zone"), self.zone, zone_hint),
-            self.language,
-            self.by_surname,
-        ]
+        grid = QGridLayout()
+        grid.setHorizontalSpacing(16)
+        grid.setVerticalSpacing(4)
+        grid.setColumnStretch(1, 1)
+        self._values: dict[QPushButton, QLabel] = {}
+        for row, control in enumerate((terms, close, reopen, cards, keeper, access, retention)):
+            self._values[control] = label("", wrap=True)
+            grid.addWidget(control, row, 0)
+            grid.addWidget(self._values[control], row, 1)
+        return wrap_layout(grid)
 
     def _build_sign_in_tab(self) -> list[LayoutItem]:
         self.pins = check_box("school.pins", _("Allow students to unlock with a &PIN"))
@@ -185,6 +211,9 @@ class SchoolSettingsPage(Page):
         await asyncio.shield(self._autosave.restoring)
         if not self._autosave.has_changes:
             self._reset_form()
+        descriptions = await _describe_terms(self.session) | await _describe_other_settings(self.session)
+        for control, value in self._values.items():
+            value.setText(descriptions[control.objectName()])
 
     def _show_saved_values(self) -> None:
         session = self.session
@@ -228,6 +257,56 @@ class SchoolSettingsPage(Page):
         else:
             self._reset_form()
             self.messages.success(_("School settings saved"))
+
+
+async def _describe_terms(session: Session) -> dict[str, str]:
+    """Return the text beside each button for terms, by the button's object name."""
+    terms = await load_terms(session)
+    closed_ids = await load_closed_terms(session)
+    today = await school_today(session)
+    current = [term.full_name for term in terms if term.first_day <= today <= term.last_day]
+    begun = [term.full_name for term in terms if term.id not in closed_ids and term.first_day <= today]
+    closed = [term.full_name for term in terms if term.id in closed_ids and today <= term.last_day]
+    return {
+        "settings.terms": _("Current term: {term}").format(term=current[0])
+        if current
+        else _("No term includes today."),
+        "settings.close_term": _("Oldest open term: {term}").format(term=begun[0])
+        if begun
+        else _("There is no term to close."),
+        "settings.reopen_term": _("Closed early: {term}").format(term=closed[0])
+        if closed
+        else _("There is no term to reopen."),
+    }
+
+
+async def _describe_other_settings(session: Session) -> dict[str, str]:
+    """Return the text beside each of the other buttons, by the button's object name."""
+    (cards,) = await session.query(get_card_style)
+    (access,) = await session.query(get_access_settings)
+    (retention,) = await session.query(get_retention)
+    keeper = _("Nobody can print transcripts.")
+    if await is_records_keeper(session):  # A school's only member of staff needs no appointment.
+        keeper = _("{name} prints transcripts.").format(name=session.person.name)
+    for row in await session.query(get_records_keeper):
+        keeper = _("{name} prints transcripts.").format(name=row.name)
+    home = _("Home access is on.") if access.gateway_enabled else _("Home access is off.")
+    sign_in = _("School sign-in is on.") if access.school_sign_in else _("School sign-in is off.")
+    reminder = _("No reminder to erase a leaver's data.")
+    if retention.months:
+        reminder = ngettext(
+            "A reminder to erase a leaver's data after {n} month.",
+            "A reminder to erase a leaver's data after {n} months.",
+            retention.months,
+        ).format(n=retention.months)
+    return {
+        "settings.card_style": _("{name}: {value}").format(
+            name=_("Scale"), value=_(SCALE_NAMES[cards.style.scale])
+        ),
+        "settings.keeper": keeper,
+        "settings.access": f"{home} {sign_in}",
+        "settings.retention": reminder,
+    }
 
 
 def _fill_idle_choices(box: DropDown, current: int) -> None:

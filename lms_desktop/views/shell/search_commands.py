@@ -62,16 +62,25 @@ async def load_commands(parent: QWidget, context: PageContext) -> list[PaletteIt
 def _course_pages(context: PageContext, course: CourseRow, tabs: list[str]) -> Iterator[PaletteItem]:
     title = course.content.title
     for name in tabs:
-        yield PaletteItem(Route("course", course.course, title, name), _(TABS[name].title), title, "book")
+        keywords = _("marks, scores") if name == "gradebook" else ""
+        yield PaletteItem(
+            Route("course", course.course, title, name), _(TABS[name].title), title, "book", keywords
+        )
     if "attendance" in tabs:
-        yield PaletteItem(lesson_route(course), _("Take attendance"), title, "check")
+        yield PaletteItem(
+            lesson_route(course), _("Take attendance"), title, "check", _("roll call, register")
+        )
     if course.is_class_page:
         return
     if course.is_student:
         yield PaletteItem(Route("ask", course.course, title), _("Ask the tutor"), title, "tutor")
     if course.is_staff:
-        yield PaletteItem(Route("new_assignment", course.course, title), _("New assignment"), title, "plus")
-        yield PaletteItem(Route("new_quiz", course.course, title), _("New quiz"), title, "plus")
+        yield PaletteItem(
+            Route("new_assignment", course.course, title), _("New assignment"), title, "plus", _("homework")
+        )
+        yield PaletteItem(
+            Route("new_quiz", course.course, title), _("New quiz"), title, "plus", _("exam, test")
+        )
     if course.is_staff:
         route = Route("term_grades", course.course, title)
         yield PaletteItem(route, _("Term grades"), title, "grades", _("Report cards"))
@@ -89,7 +98,9 @@ def _actions(parent: QWidget, context: PageContext) -> Iterator[PaletteItem]:
     yield item(_("Check a report card ..."), "shield", opener(CheckCardDialog))
     yield item(_("Check this computer"), "machine", opener(DiagnosticsDialog))
     if session.person.role is not Role.STUDENT:
-        yield item(_("Back up to a USB stick"), "shield", opener(StickBackupDialog), _("Backups"))
+        yield item(
+            _("Back up to a USB stick"), "shield", opener(StickBackupDialog), _("backups, safety copy")
+        )
     if session.person.role is Role.ADMINISTRATOR:
         start = context.run_in_background
         yield item(_("Classes"), "people", opener(CohortsDialog), _("Class teacher"))

@@ -13,11 +13,11 @@ from PySide6.QtWidgets import QCheckBox, QLineEdit, QListWidget, QListWidgetItem
 from lms_desktop.client import search as api
 from lms_desktop.client.courses.years import load_years
 from lms_desktop.client.session import Role
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, current_language, ngettext
 from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.help.guides import GuideSection, list_sections
-from lms_desktop.views.help.topics import SEARCHED_GUIDES
+from lms_desktop.views.help.topics import SEARCHED_GUIDES, translated_guide
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.search_commands import PaletteItem, load_commands
@@ -51,8 +51,9 @@ _KEY_STEPS = {
 class HelpIndex:
     """The sections of the guides that suit a role. Building it reads files, so use a thread."""
 
-    def __init__(self, role: Role) -> None:
-        self._sections = [section for path in SEARCHED_GUIDES[role] for section in list_sections(path)]
+    def __init__(self, role: Role, language: str) -> None:
+        paths = filter(None, (translated_guide(language), *SEARCHED_GUIDES[role]))
+        self._sections = [section for path in paths for section in list_sections(path)]
         entries = [
             api.SearchEntry(
                 api.SearchKind.HELP, number, 0, section.guide_title, section.title, section.text, False
@@ -116,7 +117,7 @@ class PaletteDialog(Dialog):
         scope = ALL_COURSES if self._finished_years.isChecked() else CURRENT_COURSES
         self._entries = await api.build_index(self._session, scope)
         self._update_results(keep=self.selected)
-        self._help = await asyncio.to_thread(_load_help_index, self._session.person.role)
+        self._help = await asyncio.to_thread(_load_help_index, self._session.person.role, current_language())
         self._update_results(keep=self.selected)
 
     def _help_item(self, section: GuideSection) -> PaletteItem:

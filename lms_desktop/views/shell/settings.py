@@ -29,6 +29,7 @@ from lms_desktop.views.widgets.common import (
     button,
     hbox,
     label,
+    more_button,
     named,
     relabel,
     set_visible,
@@ -171,10 +172,7 @@ class SettingsPage(Page):
         if self.session.person.role is not Role.STUDENT:
             return [MasonryLayout(appearance, *other_cards, min_width=MIN_CARD_WIDTH)]
         others = wrap_layout(MasonryLayout(*other_cards, min_width=MIN_CARD_WIDTH))
-        others.hide()
-        more = button(_("&More"), "settings.more", icon_name="chevron-down")
-        more.setCheckable(True)
-        more.toggled.connect(others.setVisible)
+        more = more_button("settings.more", others)
         return [appearance, hbox(more, None), others]
 
     def _build_passphrase_button(self) -> QWidget:

@@ -422,13 +422,28 @@ class Shell(QWidget):
             self._pages.removeWidget(old)
             old.deleteLater()
         self._title.set_full_text("" if page_class is ProjectorCover else route.title)
-        self._back.setVisible(bool(self._history))
+        self._update_back_button()
         self.sidebar.set_current(route)
         if self._unsubmitted:
             self.refresh_status()
         self._fit_sidebar()
         self.page.refresh()
         self._show_inbox()
+
+    def _update_back_button(self) -> None:
+        """Label the arrow unless it leads to the title beside it, which would be read as its label."""
+        self._back.setVisible(bool(self._history))
+        if not self._history:
+            return
+        previous, _tab, _states = self._history[-1]
+        if previous.name in NAV_ICONS and self.sidebar.has_route(previous):
+            text = self.sidebar.title_for(previous)
+        elif (previous.title or self.sidebar.title_for(previous)) == self._route.title:
+            text = ""
+        else:
+            text = _("Back")
+        relabel(self._back, text, _("Back (Alt+Left)"))
+        restyle(self._back, kind="" if text else "icon")
 
     def _on_rerouted(self, route: Route) -> None:
         self._route = route

@@ -92,6 +92,8 @@ PAGES = {
     "school_settings": ("shell.school_settings", "SchoolSettingsPage"),
     "settings": ("shell.settings", "SettingsPage"),
 }
+UNLISTED_TITLES = {"class_setup": N_("Set up your class"), "next_year": N_("Start next year")}
+"""The titles of pages that have neither a sidebar item nor a course."""
 ANNOUNCEMENT_ROUTES = {
     Role.STUDENT: "student",
     Role.INSTRUCTOR: "instructor",
@@ -326,9 +328,11 @@ class Sidebar(QFrame):
             item.setChecked((name, key) == (route.name, route.key))
 
     def title_for(self, route: Route) -> str:
-        """Return the route's label. An unlisted route is taken to be a course that has not loaded yet."""
+        """Return the route's label. An unknown route is taken to be a course that has not loaded yet."""
         item = self._items.get((route.name, route.key))
-        return _("Course") if item is None else self._titles.get(item) or item.text().strip()
+        if item is None:
+            return _(UNLISTED_TITLES.get(route.name, N_("Course")))
+        return self._titles.get(item) or item.text().strip()
 
     def activate_item(self, number: int) -> None:
         """Click the visible item at a 1-based position."""

@@ -30,6 +30,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
+from lms_desktop.i18n import _
 from lms_desktop.views.widgets.direction import SelectableLabel, logical_margins
 from lms_desktop.views.widgets.focus import release_focus
 from lms_desktop.views.widgets.icons import IconLabel, icon
@@ -171,6 +172,15 @@ def relabel(widget: QPushButton | QCheckBox, text: str, accessible_name: str = "
     gap = " " if text and not widget.icon().isNull() else ""  # space between icon and text
     widget.setText(gap + text)
     widget.setAccessibleName((accessible_name or text).replace("&", ""))
+
+
+def more_button(object_name: str, details: QWidget) -> QPushButton:
+    """Hide `details`, and return a button that shows and hides it."""
+    details.hide()
+    widget = button(_("&More"), object_name, icon_name="chevron-down")
+    widget.setCheckable(True)
+    widget.toggled.connect(details.setVisible)
+    return widget
 
 
 def icon_button(

@@ -8,18 +8,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from typing import Literal
 
 from PySide6.QtCore import QDate, QDateTime, QLocale, QSize, Qt, QTime, QTimeZone, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QTextCharFormat
 from PySide6.QtWidgets import QCalendarWidget, QLineEdit, QMenu, QToolButton, QToolTip, QWidget, QWidgetAction
 
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, school_region
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import named, plain_tooltip, restyle
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 
+DateOrder = Literal["day first", "month first"]
 YEARS = range(1970, 2100)
 """The years that can be typed. Any other is taken for a typing error."""
 MONTHS = 12
@@ -31,11 +33,27 @@ _STEPS: dict[int, int] = {Qt.Key.Key_Up: 1, Qt.Key.Key_Down: -1}
 _UTC = QTimeZone(QTimeZone.Initialization.UTC)  # Qt must not apply this computer's daylight saving rules.
 
 
-def parse_date_time(text: str, locale: QLocale, default_time: QTime) -> QDateTime | None:
+def regional_date_order(tag: str, zone: str) -> DateOrder | None:
+    """Return how a school with this locale tag and time zone reads 3/4/2027, or None if that is unclear."""
+    if not tag:
+        return None
+    region = QLocale(tag)
+    pattern = region.dateFormat(QLocale.FormatType.ShortFormat)
+    if pattern.startswith("d"):
+        return "day first"
+    # Set-up suggests US English wherever a country has no English of its own, so the time zone must agree.
+    is_in_region = QTimeZone(zone.encode()).territory() in (region.territory(), QLocale.Country.AnyCountry)
+    return "month first" if pattern.startswith("M") and is_in_region else None
+
+
+def parse_date_time(
+    text: str, locale: QLocale, default_time: QTime, order: DateOrder | None = None
+) -> QDateTime | None:
     """Read a date with an optional time, or return None if the text is not exactly one valid date.
 
     The year has four digits. The month is a number, or a name in the locale's language or in English. A
-    leading weekday is ignored, because it is out of date as soon as the user edits the day.
+    leading weekday is ignored, because it is out of date as soon as the user edits the day. `order` is the
+    school's, and takes precedence over that of `locale`.
     """
     text = fold_text(text)
     time = default_time
@@ -48,7 +66,7 @@ def parse_date_time(text: str, locale: QLocale, default_time: QTime) -> QDateTim
     weekday = " ".join(words[:-3])
     if weekday and weekday not in _number_names(QLocale.dayName, 7, locale):
         return None
-    day = _parse_day(words[-3:], locale)
+    day = _parse_day(words[-3:], locale, order)
     if not day.isValid() or day.year() not in YEARS or not time.isValid():
         return None
     return QDateTime(day, time, _UTC)
@@ -63,7 +81,7 @@ def _number_names(name_of: Callable[..., str], count: int, locale: QLocale) -> d
     }
 
 
-def _parse_day(words: list[str], locale: QLocale) -> QDate:
+def _parse_day(words: list[str], locale: QLocale, order: DateOrder | None) -> QDate:
     months = _number_names(QLocale.monthName, MONTHS, locale)
     match [int(word) if re.fullmatch(r"\d{1,4}", word) else word for word in words]:
         case [int(day), str(name), int(year)] | [str(name), int(day), int(year)]:
@@ -71,7 +89,9 @@ def _parse_day(words: list[str], locale: QLocale) -> QDate:
         case [int(year), int(month), int(day)] if year in YEARS:
             return QDate(year, month, day)
         case [int(first), int(second), int(year)]:
-            if locale.dateFormat(QLocale.FormatType.ShortFormat).startswith("d"):
+            if order == "month first" and first <= MONTHS:
+                return QDate(year, first, second)
+            if order == "day first" or locale.dateFormat(QLocale.FormatType.ShortFormat).startswith("d"):
                 return QDate(year, second, first)
             # Computers are set to US English all over the world, so 3/4/2027 could be either month.
             if first == second or max(first, second) > MONTHS:
@@ -151,7 +171,8 @@ class DateField(QLineEdit):
     def _read(self) -> QDateTime:
         if self.text() == self._format(self._value):
             return self._value
-        value = parse_date_time(self.text(), self.locale(), self.time())
+        order = regional_date_order(school_region(), self._zone)
+        value = parse_date_time(self.text(), self.locale(), self.time(), order)
         if value is None:
             text = _("“{text}” is not a valid date.") if self.text().strip() else _("Enter a date.")
             hint = _("Type it like “{example}”, or choose it in the calendar.")

@@ -123,6 +123,8 @@ def test_guest_file_that_would_trust_one_computer_gets_a_warning(ines: Actor, mo
 def test_guest_provisioning_file_is_created_listed_and_revoked(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.machines")
     ines.press_keys("Alt+P")
+    assert not ines.dialog("provisioning").kind.isVisible()
+    ines.press("provisioning.more")
     ines.type("provisioning.label", "Room 12")
     kind = ines.find("provisioning.kind")
     kind.setCurrentIndex(1)

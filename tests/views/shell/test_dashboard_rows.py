@@ -34,6 +34,8 @@ def test_a_row_shows_its_course_and_due_date_in_full(open_app) -> None:
     assert format_due(due, session.zone, now_ms()) in subtitle.text()
     assert subtitle.text().endswith("submitted")
     assert subtitle.height() >= subtitle.heightForWidth(subtitle.width())
+    actor.press(row.objectName())
+    assert actor.find("header.back").text().strip() == "Dashboard"
 
 
 def test_a_material_shows_its_title_once_below_its_course(omar: Actor) -> None:
@@ -42,3 +44,4 @@ def test_a_material_shows_its_title_once_below_its_course(omar: Actor) -> None:
     lines = omar.visible_text().splitlines()
     assert lines.count("cells") == 1
     assert omar.window.shell._title.text() == "Science"
+    assert omar.find("header.back").text() == "", "the arrow leads to that course"

@@ -8,6 +8,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QCalendarWidget, QTableView, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.i18n import set_school_region
 from lms_desktop.views.widgets.date_field import parse_date_time
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.due_date_edit import DayEdit, DueDateEdit
@@ -113,3 +114,30 @@ def test_the_keyboard_steps_the_day_and_chooses_one_in_the_calendar(qtbot) -> No
         QTest.keyClick(calendar.findChild(QTableView), key)
     assert field.date() == QDate(2027, 2, 8)
     assert not calendar.isVisible()
+
+
+@pytest.mark.usefixtures("themed_app")  # resets the region
+@pytest.mark.parametrize(
+    ("region", "zone", "month"),
+    [
+        ("en_KE", "Africa/Nairobi", 1),
+        ("es_MX", "UTC", 1),
+        ("en_US", "America/Chicago", 9),
+        ("en_US", "UTC", 9),
+        ("en_US", "Europe/Oslo", None),
+        ("ja_JP", "Asia/Tokyo", None),
+        ("", "UTC", None),
+    ],
+)
+def test_the_schools_region_decides_which_number_is_the_month(
+    region: str, zone: str, month: int | None
+) -> None:
+    set_school_region(region, ".", ",")
+    due = DueDateEdit("due", "Due", zone)
+    due.setLocale(QLocale("en_US"))
+    retype(due, "9/1/2026")
+    if month is None:
+        with pytest.raises(InvalidInputError):
+            due.check()
+    else:
+        assert (due.date().year(), due.date().month()) == (2026, month)
