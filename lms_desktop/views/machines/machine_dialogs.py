@@ -69,14 +69,15 @@ class ProvisioningDialog(Dialog):
                 "muted",
                 wrap=True,
             ),
-            self._explanation,
             hbox(self._more, None),
             options,
+            self._explanation,
         )
         self.add_status(self._trust_warning)
         self._on_kind()
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_destination)
+        self.submit_button.setFocus()
         for changed in (self.label.textChanged, self.uses.valueChanged, self.days.valueChanged):
             changed.connect(lambda: self._more.setChecked(True))  # Restored input must not stay hidden.
         FormAutosave(self, context, "new")

@@ -93,9 +93,11 @@ class SchoolSettingsPage(Page):
         scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
         self.language = LocaleField("school.locale", "", hint=scope)
         self.by_surname = check_box("school.by_surname", _("Sort people by &last name"))
+        name_and_zone = hbox(gap=16)
+        name_and_zone.addLayout(vbox(form_field(_("&Name"), self.name), None, gap=0), 2)
+        name_and_zone.addLayout(vbox(form_field(_("&Time zone"), self.zone, zone_hint)), 3)
         return [
-            form_field(_("&Name"), self.name),
-            form_field(_("&Time zone"), self.zone, zone_hint),
+            wrap_layout(name_and_zone),
             self.language,
             self.by_surname,
             divider(),
@@ -122,6 +124,7 @@ class SchoolSettingsPage(Page):
             _("Report cards ..."), "settings.card_style", lambda: open_card_style(self, self.context)
         )
         grid = QGridLayout()
+        grid.setContentsMargins(0, 0, 0, 0)
         grid.setHorizontalSpacing(16)
         grid.setVerticalSpacing(4)
         grid.setColumnStretch(1, 1)

@@ -270,7 +270,16 @@ class Shell(QWidget):
         self._menu.setCheckable(True)
         self._menu.toggled.connect(self._fit_sidebar)
         self._menu.hide()
-        self._back = icon_button("back", "header.back", _("Back (Alt+Left)"), self.go_back)
+        back = _("Back (Alt+Left)")
+        self._back = button(
+            "",
+            "header.back",
+            kind="quiet",
+            icon_name="back",
+            accessible_name=back,
+            tooltip=back,
+            on_click=self.go_back,
+        )
         self._title = ElidedLabel("", "muted")
         self.status = button("...", "header.status", kind="pill", on_click=self._on_status_clicked)
         person = self.session.person
@@ -442,8 +451,7 @@ class Shell(QWidget):
             text = ""
         else:
             text = _("Back")
-        relabel(self._back, text, _("Back (Alt+Left)"))
-        restyle(self._back, kind="" if text else "icon")
+        relabel(self._back, text if self.window().width() >= NARROW_WIDTH else "", _("Back (Alt+Left)"))
 
     def _on_rerouted(self, route: Route) -> None:
         self._route = route
@@ -483,6 +491,7 @@ class Shell(QWidget):
         self.sidebar.fit_width(self.width())
         relabel(self._help, _("Help") if self.window().width() >= HELP_LABEL_WIDTH else "", _("Help"))
         relabel(self._sign_out, _("Sign out") if self.window().width() >= NARROW_WIDTH else "", _("Sign out"))
+        self._update_back_button()
         self._fit_sidebar()
 
     def _fit_sidebar(self) -> None:

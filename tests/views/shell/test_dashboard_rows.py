@@ -35,7 +35,9 @@ def test_a_row_shows_its_course_and_due_date_in_full(open_app) -> None:
     assert subtitle.text().endswith("submitted")
     assert subtitle.height() >= subtitle.heightForWidth(subtitle.width())
     actor.press(row.objectName())
-    assert actor.find("header.back").text().strip() == "Dashboard"
+    back = actor.find("header.back")
+    assert back.text().strip() == "Dashboard"
+    assert back.width() >= back.sizeHint().width()
 
 
 def test_a_material_shows_its_title_once_below_its_course(omar: Actor) -> None:
