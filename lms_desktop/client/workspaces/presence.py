@@ -8,13 +8,15 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.synced_autosaves import encrypt_value, read_saved
 from lms_desktop.client.workspaces.workspace import Workspace
-from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.courses.assignments import AssignmentRow, get_assignment
+from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.records import list_records
@@ -188,6 +190,22 @@ async def load_activity(
         )
         for student, presence in reports.items()
     }
+
+
+async def list_raised_hands(session: Session) -> list[AssignmentRow]:
+    """Return the assignment of each raised hand in the courses that the user teaches, longest wait first."""
+    values = await read_values(session, RaisedHand.TYPE, 0, thorough=False)
+    if not values:
+        return []
+    taught = {course.course for course in await list_courses(session) if course.teaches}
+    waits = []
+    for assignment_id in {received.value.subject for received in values}:
+        for row in await session.query(get_assignment, assignment_id):
+            if row.course in taught and (hands := await _read_hands(session, row)):
+                members = await session.query(list_members, row.course, tuple(hands))
+                activity = await load_activity(session, row, [member.person for member in members])
+                waits += [(student.waited_ms, row) for student in activity.values() if student.queue_position]
+    return [row for _waited_ms, row in sorted(waits, key=lambda wait: -wait[0])]
 
 
 async def lower_hand(session: Session, row: AssignmentRow, activity: StudentActivity) -> WriteResult:

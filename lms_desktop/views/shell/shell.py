@@ -53,6 +53,7 @@ from lms_desktop.views.shell.inbox import (
 from lms_desktop.views.shell.lesson_end import LessonEndWatcher
 from lms_desktop.views.shell.pending_saves import PendingSaves
 from lms_desktop.views.shell.projector import ProjectorCover
+from lms_desktop.views.shell.raised_hands import RaisedHandsIndicator
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
 from lms_desktop.views.shell.transfer_banner import TransferBanner
@@ -281,6 +282,7 @@ class Shell(QWidget):
             on_click=self.go_back,
         )
         self._title = ElidedLabel("", "muted")
+        self._hands = RaisedHandsIndicator(self.context)
         self.status = button("...", "header.status", kind="pill", on_click=self._on_status_clicked)
         person = self.session.person
         self.account_button = button(
@@ -315,6 +317,7 @@ class Shell(QWidget):
             self._menu,
             self._back,
             self._title,
+            self._hands.button,
             self.status,  # Its width varies, so it takes its space from the title.
             self._search,
             self._help,
@@ -949,6 +952,7 @@ class Shell(QWidget):
         self._unsubscribe()
         self.transfers.stop()
         self.lesson_end.stop()
+        self._hands.stop()
         self.context.workspaces.stop()
         self._exam.restore_window()
         self._refresh_timer.stop()
