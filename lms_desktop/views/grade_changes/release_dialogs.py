@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence, Set
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
@@ -51,7 +52,7 @@ class ReleaseDialog(Dialog):
         student: int | None = None,
     ) -> None:
         super().__init__(
-            parent, "release", _("Release grades"), "", context.messages, risk="visible", width=860
+            parent, "release", _("Release grades"), "", context.messages, risk="visible", width=960
         )
         self._context = context
         self._preview = preview
@@ -59,14 +60,13 @@ class ReleaseDialog(Dialog):
         self._already_released = {line.row.student for line in preview.lines} & already_released - self._ready
         to_check = {line.row.student for line in preview.lines if line.needs_check}
         self._selected = self._ready - to_check if student is None else self._ready & {student}
-        self._changes: Sequence[changes.GradeChange] = ()
+        self._changes: dict[int, changes.GradeChange] = {}  # by student
         self._summary = Banner()
-        self._effects = ChangesTable("release.changes", 4)
-        self.table = self._create_table()
         listed = [line for line in preview.lines if line.will_release or line.is_withheld]
+        self.table = self._create_table(listed)
         self.table.set_rows(listed)
         set_visible(self.table, bool(listed))
-        self.table.fit_to_rows(5 if preview.release_count else 10)
+        self.table.fit_to_rows(9)
         self.table.select(student)
         notice = label(
             _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
@@ -83,14 +83,15 @@ class ReleaseDialog(Dialog):
             self._regrades = label("", "muted")
             self.add(self._regrades)
             self.tasks.start(self._load_regrade_window(), on_error=self.show_error)
-        self.add(self._effects, None)
+        self.add(None)
         if self._ready:
             self.tasks.start(self._load_changes(), on_error=self.show_error)
         self._select(self._selected)
         self.on_submit = self._release
         self.accepted.connect(on_released)
 
-    def _create_table(self) -> Table[ReleaseLine]:
+    def _create_table(self, listed: Sequence[ReleaseLine]) -> Table[ReleaseLine]:
+        reasons: Column[ReleaseLine] = Column("", lambda line: line.reason, 200, muted=True)
         check: CellCheck[ReleaseLine] = CellCheck(
             lambda line: line.row.student in self._selected if line.will_release else None,
             lambda line: self._select(self._selected ^ {line.row.student}),
@@ -99,19 +100,44 @@ class ReleaseDialog(Dialog):
             "release.lines",
             _("Grades to release"),
             [
-                Column(_("Student"), lambda line: line.row.name, 180, strong=True, check=check),
-                Column(_("Grade"), lambda line: _format_content(_content(line), line.row), 110, right=True),
+                Column(_("Student"), lambda line: line.row.name, 160, strong=True, check=check),
+                Column(_("Before"), lambda line: self._change(line).before, 80, muted=True, minor=True),
+                Column(_("Grade"), self._describe_grade, 130),
+                Column(
+                    _("Total before"),
+                    lambda line: self._change(line).total_before,
+                    100,
+                    muted=True,
+                    minor=True,
+                ),
+                Column(_("Total after"), lambda line: self._change(line).total_after, 100),
                 Column(
                     "",
                     self._describe_state,
                     100,
                     tone=lambda line: "success" if line.row.student in self._selected else "",
                 ),
-                Column("", lambda line: line.reason, 200, muted=True),
-                Column(_("Feedback"), lambda line: " ".join(_content(line).feedback.split()), muted=True),
+                *([reasons] if any(line.reason for line in listed) else []),
+                Column(
+                    _("Feedback"),
+                    lambda line: " ".join(_content(line).feedback.split()),
+                    muted=True,
+                    minor=True,
+                ),
             ],
             identity=lambda line: line.row.student,
         )
+
+    def _change(self, line: ReleaseLine) -> changes.GradeChange:
+        """Return what the release changes for a student. It is blank unless they are selected."""
+        student = line.row.student
+        blank = changes.GradeChange(student, line.row.name)
+        return self._changes.get(student, blank) if student in self._selected else blank
+
+    def _describe_grade(self, line: ReleaseLine) -> str:
+        """Return the grade as it will count, after any late deduction, or else as it was entered."""
+        counted = self._change(line).after if line.row.grading is GradingType.POINTS else ""
+        return counted or _format_content(_content(line), line.row)
 
     def _describe_state(self, line: ReleaseLine) -> str:
         if line.row.student in self._selected:
@@ -125,9 +151,13 @@ class ReleaseDialog(Dialog):
 
     async def _load_changes(self) -> None:
         release = changes.release_drafts(self._preview.assignment, self._ready)
-        course = self._preview.lines[0].row.course
-        self._changes = await changes.preview_changes(self._context.session, course, release)
-        self._select(self._selected)
+        assignment = await get_assignment(self._context.session, self._preview.assignment)
+        for change in await changes.preview_changes(self._context.session, assignment.course, release):
+            if change.title == assignment.content.title:
+                self._changes[change.student] = change
+            else:  # Only a total changes.
+                self._changes.setdefault(change.student, change._replace(before="", after=""))
+        self.table.set_rows(self.table.rows.rows)  # Fits the columns to their new text.
 
     def _select(self, students: frozenset[int]) -> None:
         self._selected = students
@@ -147,7 +177,6 @@ class ReleaseDialog(Dialog):
             self.submit_button, ngettext("&Release {n} grade", "&Release {n} grades", count).format(n=count)
         )
         self.submit_button.setEnabled(count > 0 and not self.tasks.is_running("work"))
-        self._effects.show_changes([change for change in self._changes if change.student in students])
         self.table.viewport().update()
 
     async def _release(self) -> None:

@@ -22,6 +22,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.submission_list import ExemptionDialog
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
+from tests.e2e.gui.term.desk import read_table
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import manage, open_coursework, save_and_return, switch_to
@@ -80,7 +81,8 @@ def test_exemptions_releases_and_columns_are_previewed(omar) -> None:
     select(omar, item.title)
     enter(omar, "20")
     omar.press("gradebook.release")
-    assert previewed(omar, "release.changes") == ("18 / 20", "20 / 20", "88% (B)", "96% (A)")
+    shown = {line[0]: line[1:5] for line in read_table(omar.find("release.lines"))}
+    assert shown["Mia Larsen"] == ["18 / 20", "20 / 20", "88% (B)", "96% (A)"]
     omar.press("release.cancel")
     select(omar, "Participation")
     omar.choose_menu_item("gradebook.more", "gradebook.more.edit")
