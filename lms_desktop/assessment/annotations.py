@@ -3,9 +3,10 @@
 Annotations are stored separately, so the student's work is never modified.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import IntEnum
-from typing import Annotated, Final
+from itertools import pairwise
+from typing import Annotated, Final, NamedTuple, Self
 
 from msgspec import Meta
 
@@ -14,6 +15,7 @@ from lms_desktop.wire import Count, Number, Record
 UNITS_PER_POINT: Final = 10
 MAX_COMMENT_LENGTH: Final = 2_000
 MAX_POINTS: Final = 2_000
+MAX_QUOTE_LENGTH: Final = 80
 
 Coordinate = Annotated[int, Meta(ge=-(1 << 30), le=1 << 30)]
 Point = tuple[Coordinate, Coordinate]
@@ -39,6 +41,30 @@ class AnnotationColour(IntEnum):
     BLUE = 4
 
 
+class WordRange(Record):
+    """A part of a typed answer, like the W3C Web Annotation model's text position and text quote selectors.
+
+    Attributes:
+        start: An offset in Unicode code points into the decoded file, with LF line endings.
+        end: Exclusive.
+        quote: The words, shortened, for lists that are read without the file.
+    """
+
+    start: Count
+    end: Count
+    quote: Annotated[str, Meta(max_length=MAX_QUOTE_LENGTH)]
+
+    @classmethod
+    def of(cls, text: str, start: int, end: int) -> Self:
+        """Return the range of `text[start:end]`, without the white space around it."""
+        selected = text[start:end]
+        start += len(selected) - len(selected.lstrip())
+        quote = " ".join(selected.split())
+        if len(quote) > MAX_QUOTE_LENGTH:
+            quote = quote[: MAX_QUOTE_LENGTH - 1] + "…"
+        return cls(start, start + len(selected.strip()), quote)
+
+
 class Annotation(Record):
     """One highlight, pinned comment, pen stroke or comment on lines of text.
 
@@ -52,6 +78,7 @@ class Annotation(Record):
         script_page: For a paper test, the `ScriptPage.id` of the annotated page. `submission` and `page` are
             then 0, and `points` refer to the scan before it is rotated by its `quarter_turns`. See
             `client.paper.annotations`.
+        words: In a typed answer, what a `HIGHLIGHT` or `COMMENT` covers instead of `points`.
     """
 
     id: Number
@@ -65,20 +92,61 @@ class Annotation(Record):
     lines: tuple[LineIndex, LineIndex] = (0, 0)
     text: Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)] = ""
     script_page: Count = 0
+    words: WordRange | None = None
 
     @property
     def needs_text(self) -> bool:
         """Whether the annotation means nothing without a comment."""
         return self.kind in (AnnotationKind.COMMENT, AnnotationKind.LINES)
 
+    def offsets_in(self, text: str) -> range:
+        """Return the offsets of the characters that the annotation covers in a typed answer."""
+        offsets = range(len(text))
+        if self.words is not None:
+            return offsets[self.words.start : self.words.end]
+        first, last = self.lines
+        lines = text.split("\n")
+        start = sum(len(line) + 1 for line in lines[:first])
+        return offsets[start : len("\n".join(lines[: last + 1]))]
+
+
+def _reading_order(annotation: Annotation) -> tuple[object, ...]:
+    x, y = annotation.points[0]
+    offset = annotation.words.start if annotation.words else 0
+    return annotation.path, annotation.page, annotation.lines, offset, y, x, annotation.id
+
 
 def number_annotations(annotations: Iterable[Annotation]) -> list[tuple[int, Annotation]]:
     """Sort into reading order and number each file's comments from 1. Marks without a comment get 0."""
     counts: dict[tuple[str, ...], int] = {}
     numbered = []
-    for annotation in sorted(annotations, key=lambda a: (a.path, a.page, a.lines, a.points[0][::-1], a.id)):
+    for annotation in sorted(annotations, key=_reading_order):
         number = 0
         if annotation.text or annotation.needs_text:
             number = counts[annotation.path] = counts.get(annotation.path, 0) + 1
         numbered.append((number, annotation))
     return numbered
+
+
+class TextRun(NamedTuple):
+    """Characters with one highlight colour or none, and the numbered comments that end with them."""
+
+    text: str
+    colour: AnnotationColour | None
+    comments: Sequence[tuple[int, Annotation]]
+
+
+def split_into_runs(text: str, numbered: Sequence[tuple[int, Annotation]]) -> list[list[TextRun]]:
+    """Return the runs of each paragraph of a typed answer. Where marks overlap, the later one colours."""
+    placed = [(number, mark, mark.offsets_in(text)) for number, mark in numbered]
+    edges = {edge for _number, _mark, offsets in placed for edge in (offsets.start, offsets.stop)}
+    paragraphs: list[list[TextRun]] = [[]]
+    for start, end in pairwise(sorted(edges | {0, len(text)})):
+        colour = next((mark.colour for _number, mark, offsets in reversed(placed) if start in offsets), None)
+        comments = [(number, mark) for number, mark, offsets in placed if number and offsets.stop == end]
+        *finished, last = text[start:end].split("\n")
+        for piece in finished:
+            paragraphs[-1].append(TextRun(piece, colour, ()))
+            paragraphs.append([])
+        paragraphs[-1].append(TextRun(last, colour, comments))
+    return paragraphs

@@ -22,11 +22,13 @@ from PySide6.QtGui import (
     QPageSize,
     QPainter,
     QPdfWriter,
+    QTextCharFormat,
     QTextLayout,
     QTextOption,
 )
 
 from lms_desktop.documents.fonts import CODE_FONT, TEXT_FONTS, load_bundled_fonts
+from lms_desktop.documents.text_search import utf16_offset
 from lms_desktop.text.bidi import is_paragraph_rtl, isolate
 
 MAX_PAGES = 1_000
@@ -132,8 +134,31 @@ class Typesetter:
             for start in range(0, max(len(line), 1), MAX_LAYOUT_CHARS):
                 self._draw_line(line[start : start + MAX_LAYOUT_CHARS], number if start == 0 else 0)
             for note in (notes or {}).get(number, ()):
-                for note_line in note.split("\n"):
-                    self._draw_line(note_line, 0, shaded=True)
+                self.add_note(note)
+
+    def add_note(self, note: str) -> None:
+        """Typeset a shaded note. Raises `TooManyPagesError`."""
+        for line in note.split("\n"):
+            self._draw_line(line, 0, shaded=True)
+
+    def add_paragraph(self, runs: Sequence[tuple[str, QColor | None]]) -> None:
+        """Typeset a paragraph from pieces of text and their backgrounds. Raises `TooManyPagesError`."""
+        text = ""
+        formats = []
+        for piece, background in runs:
+            if background is not None:
+                shade = QTextCharFormat()
+                shade.setBackground(background)
+                shaded = QTextLayout.FormatRange()
+                shaded.start = utf16_offset(text, len(text))
+                shaded.length = utf16_offset(piece, len(piece))
+                shaded.format = shade
+                formats.append(shaded)
+            text += piece
+        layout = QTextLayout(text, self._font, self._writer)
+        layout.setTextOption(_wrapping(is_rtl=is_paragraph_rtl(text, in_rtl=False)))
+        layout.setFormats(formats)
+        self._draw_layout(layout, 0, shaded=False)
 
     def finish(self) -> None:
         """Stop painting and complete the PDF."""
@@ -146,6 +171,9 @@ class Typesetter:
             line, option = directed_text(line)
         layout = QTextLayout(line, self._font, self._writer)
         layout.setTextOption(option)
+        self._draw_layout(layout, number, shaded=shaded)
+
+    def _draw_layout(self, layout: QTextLayout, number: int, *, shaded: bool) -> None:
         width = self._area.width() - self._gutter
         layout.beginLayout()
         first = True

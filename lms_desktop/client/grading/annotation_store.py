@@ -67,6 +67,7 @@ class AnnotationStore:
         self._course = 0
         self._batches: dict[int, dict[int, _SentBatch]] = {}  # by student, then slot
         self._edits: dict[int, AnnotationEdit] = {}  # by annotation ID
+        self._unvisited_comments: dict[int, list[str]] | None = None  # by student
         self._own_slots: set[int] = set()
         self._sending = 0  # a slot to hide, because its edits still count as unsent
         self._to_compact: set[int] = set()  # students
@@ -79,6 +80,28 @@ class AnnotationStore:
     def annotations(self, student: int) -> list[Annotation]:
         """Return the annotations on a student's versions or pages as of `load`, with later local edits."""
         return list(self._merge(student))
+
+    async def load_comments(self) -> None:
+        """Read the comments on every student's work for `comments`, unless that has been done."""
+        if self._unvisited_comments is not None:
+            return
+        await self._restore_input()
+        records = await load_records(
+            self._session, AnnotationBatch, course=self._course, assignment=self._assignment, skip_locked=True
+        )
+        batches: dict[int, dict[int, AnnotationBatch]] = {}
+        for record in records:
+            batches.setdefault(record.row.student, {})[record.row.slot] = record.content
+        self._unvisited_comments = {
+            student: [mark.text for mark in merge_batches(slots)] for student, slots in batches.items()
+        }
+
+    def comments(self) -> list[str]:
+        """Return the texts of the annotations that `load` and `load_comments` have read, with local edits."""
+        texts = dict(self._unvisited_comments or {})
+        for student in self._batches:
+            texts[student] = [mark.text for mark in self._merge(student)]
+        return [text for of_student in texts.values() for text in of_student]
 
     def is_released(self, submission: int) -> bool:
         """Return whether, as of `load`, the student sees a version's annotations as soon as they are sent."""

@@ -4,6 +4,8 @@ A comment can carry a points adjustment; see `apply_points_adjustment`.
 """
 
 import secrets
+from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from lms_desktop.client.errors import InvalidInputError
@@ -16,6 +18,7 @@ from lms_desktop.school.records import RecordDelete, list_records
 from lms_desktop.text.folding import fold_text
 
 MAX_COMMENT_CHARS = 2_000
+MAX_EARLIER_COMMENTS = 300
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +29,18 @@ class Comment:
     text: str
     points: int | None
     author_name: str
+
+    @property
+    def is_in_bank(self) -> bool:
+        """False for one of the `earlier_comments`, which have negative IDs."""
+        return self.comment >= 0
+
+
+def earlier_comments(texts: Iterable[str]) -> tuple[Comment, ...]:
+    """Return the distinct paragraphs of feedback already given, the most used first. None has points."""
+    counts = Counter(line.strip() for text in texts for line in text.splitlines() if line.strip())
+    common = counts.most_common(MAX_EARLIER_COMMENTS)
+    return tuple(Comment(-rank, text, None, "") for rank, (text, _count) in enumerate(common, 1))
 
 
 async def list_comments(session: Session, *, course: int) -> tuple[Comment, ...]:

@@ -156,7 +156,9 @@ async def _annotations(
         page = pages.get(annotation.script_page) if annotation.script_page else annotation.page + 1
         if annotation not in current or page is None:  # Deleted, or on a page that was a classmate's.
             continue
-        if annotation.kind is AnnotationKind.LINES:
+        if annotation.words is not None:
+            place = _("“{quote}”").format(quote=annotation.words.quote)
+        elif annotation.kind is AnnotationKind.LINES:
             place = _("Line {number}").format(number=annotation.lines[0] + 1)
         else:
             place = _("Page {number}").format(number=page)

@@ -128,7 +128,9 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
 def describe_annotation(number: int, annotation: Annotation, file_name: str) -> str:
     """Return an annotation's place and author, and on a second line its numbered comment or its kind."""
     first, last = (line + 1 for line in annotation.lines)
-    if annotation.kind is not AnnotationKind.LINES:
+    if annotation.words is not None:
+        place = _("“{quote}”").format(quote=annotation.words.quote)
+    elif annotation.kind is not AnnotationKind.LINES:
         place = _("Page {page}").format(page=annotation.page + 1)
     elif first == last:
         place = _("Line {line}").format(line=first)

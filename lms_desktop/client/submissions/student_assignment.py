@@ -100,6 +100,12 @@ class AssignmentDetails:
     rejection: RejectionNotice | None = None
 
     @property
+    def graded_version(self) -> SubmissionRow | None:
+        """The student's own submission that the released grade is for."""
+        graded = self.grade.row.submission if self.grade else None
+        return next((version for version in self.versions if version.submission == graded), None)
+
+    @property
     def current_version(self) -> SubmissionRow | None:
         """The version that will be graded, if any."""
         return next((version for version in self.versions if version.is_current), None)

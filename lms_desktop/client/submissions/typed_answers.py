@@ -10,10 +10,9 @@ from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_s
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.text.prose import ANSWER_FILE_NAME, MAX_ANSWER_CHARS
 
-ANSWER_FILE_NAME = "answer.txt"
 SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
-MAX_ANSWER_CHARS = 100_000
 
 
 def needs_pdf(content: Assignment) -> bool:

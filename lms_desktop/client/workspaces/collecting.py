@@ -12,7 +12,6 @@ from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
 from lms_desktop.client.submissions.submit import submit_contents
-from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME
 from lms_desktop.client.synced_autosaves import read_saved
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.import_export import files_to_submit
@@ -20,6 +19,7 @@ from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, c
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.receipts import FileEntry
 
 

@@ -4,10 +4,10 @@ import random
 from typing import Final
 
 from lms_desktop.assessment.rubrics import RubricSelection
-from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME
 from lms_desktop.demo.content.homework import StudentWork
 from lms_desktop.demo.content.people import pick_by_performance, seat_number
 from lms_desktop.demo.content.programming import PROGRAM
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 
 STEPS_TASK: Final = (
     "Write steps that find the largest number in a pile of cards. Someone who understands nothing must be "

@@ -16,8 +16,8 @@ from pypdf.generic import RectangleObject
 from PySide6.QtCore import QBuffer, QMarginsF, QPointF, QRectF, QSizeF
 from PySide6.QtGui import QColor, QImage, QPageSize, QPainter, QPdfWriter, QTransform
 
-from lms_desktop.assessment.annotations import Annotation, number_annotations
-from lms_desktop.documents.annotation_shapes import draw_pin, draw_shape, pin_position
+from lms_desktop.assessment.annotations import Annotation, number_annotations, split_into_runs
+from lms_desktop.documents.annotation_shapes import draw_pin, draw_shape, highlight_colour, pin_position
 from lms_desktop.documents.pdf_merge import load_pdf
 from lms_desktop.documents.preview.content import PlainText, RichText
 from lms_desktop.documents.preview.messages import ExportRequest, OpenRequest, OpenResult, RenderRequest
@@ -49,6 +49,8 @@ def export_annotated(file: OpenRequest, handler: Any, opened: OpenResult, reques
     encoded = request.annotations
     numbered = number_annotations(decode(list[Annotation], encoded, limit=len(encoded)))
     content = opened.content.source if isinstance(opened.content, RichText) else opened.content
+    if isinstance(content, PlainText) and content.is_prose:
+        return _export_prose(file.name, content.text, numbered)
     if isinstance(content, PlainText):
         return _export_text(file.name, content, numbered)
     if not opened.sizes:
@@ -69,6 +71,27 @@ def export_annotated(file: OpenRequest, handler: Any, opened: OpenResult, reques
 
 def _comment(annotation: Annotation) -> str:
     return make_printable(f"{annotation.author_name}: {annotation.text}", code=False)
+
+
+def _export_prose(name: str, text: str, numbered: Numbered) -> bytes:
+    """Highlight the marked words, and put the numbered comments below their paragraphs."""
+    buffer = QBuffer()
+    buffer.open(QBuffer.OpenModeFlag.WriteOnly)
+    typesetter = Typesetter(create_pdf_writer(buffer, name), name, code=False)
+    for runs in split_into_runs(text, numbered):
+        pieces = []
+        notes = []
+        for run in runs:
+            background = highlight_colour(run.colour) if run.colour else None
+            pieces.append((make_printable(run.text, code=False), background))
+            for number, annotation in run.comments:
+                pieces.append((f"[{number}]", None))
+                notes.append(f"[{number}] {_comment(annotation)}")
+        typesetter.add_paragraph(pieces)
+        for note in notes:
+            typesetter.add_note(note)
+    typesetter.finish()
+    return bytes(buffer.data().data())
 
 
 def _export_text(name: str, content: PlainText, numbered: Numbered) -> bytes:

@@ -19,12 +19,14 @@ class PlainText(_Record, frozen=True):
         highlights: For each line, flattened (start, length, index into `TOKEN_CLASSES`) triples, measured in
             UTF-16 code units. Empty if nothing is highlighted.
         label: The execution count shown before a notebook cell.
+        is_prose: It is a typed answer, whose lines are paragraphs.
     """
 
     text: str
     highlights: tuple[tuple[int, ...], ...] = ()
     label: str = ""
     is_truncated: bool = False
+    is_prose: bool = False
 
 
 class TextOutput(_Record, frozen=True):

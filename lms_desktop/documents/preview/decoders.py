@@ -48,6 +48,7 @@ from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.markup import hidden_cell_parts
 from lms_desktop.file_types import LEXERS, FileType, file_extension, file_type
 from lms_desktop.text.csv_table import csv_reader
+from lms_desktop.text.prose import as_prose
 
 MAX_INPUT_BYTES: Final = 30_000_000
 MAX_TEXT_CHARS: Final = 2_000_000  # more would freeze the UI
@@ -92,6 +93,8 @@ def decode_content(name: str, data: bytes) -> PreviewContent:
     )
     if text is None:
         raise PreviewError("other")
+    if (prose := as_prose(name, text)) is not None:
+        return PlainText(prose, is_truncated=is_truncated, is_prose=True)
     try:
         match file_type(name):
             case FileType.NOTEBOOK:

@@ -18,7 +18,13 @@ import msgspec
 
 from lms_desktop.documents.office.conversion import convert_document, needs_conversion
 from lms_desktop.documents.preview.content import ArchiveListing, PlainText
-from lms_desktop.documents.preview.messages import OpenRequest, OpenResult, PreviewRequest, TextRequest
+from lms_desktop.documents.preview.messages import (
+    AppendImageRequest,
+    OpenRequest,
+    OpenResult,
+    PreviewRequest,
+    TextRequest,
+)
 from lms_desktop.system.limited_process import (
     LimitedProcess,
     ProcessCancelledError,
@@ -39,8 +45,9 @@ class PreviewDocument:
     def __init__(self, data: bytes, name: str = "") -> None:
         self.name = name
         self._data: bytes | None = data
+        self._appended: list[bytes] = []
         self.rotations: Counter[int] = Counter()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._closed = threading.Event()
         self._process: LimitedProcess | None = None
 
@@ -64,10 +71,22 @@ class PreviewDocument:
                 self._open(keep_process=True)
             return self._call(request, response_type)
 
+    def append_image(self, data: bytes) -> OpenResult:
+        """Add an image after the open one, and describe all pages. Blocks. A `problem` changes nothing."""
+        with self._lock:
+            try:
+                result: OpenResult = self.request(AppendImageRequest(data), OpenResult)
+            except ResourceLimitError:
+                return OpenResult(problem="limits")
+            if not result.problem:
+                self._appended.append(data)
+            return result
+
     def close(self) -> None:
         """Release the file's data and stop the subprocess. Pending requests fail."""
         self._closed.set()
         self._data = None
+        self._appended = []
         if self._process is not None:
             self._process.close()
 
@@ -84,7 +103,8 @@ class PreviewDocument:
             raise ResourceLimitError
         if self._process is None:
             self._process = _acquire_process()
-        opened: OpenResult = self._call(OpenRequest(self.name, self._data, dict(self.rotations)), OpenResult)
+        request = OpenRequest(self.name, self._data, dict(self.rotations), tuple(self._appended))
+        opened: OpenResult = self._call(request, OpenResult)
         if not keep_process and not opened.sizes and not isinstance(opened.content, ArchiveListing):
             self._process.close()
             self._process = None

@@ -11,6 +11,7 @@ from PIL import ExifTags, Image, ImageOps
 from lms_desktop.documents.images import FORMATS, count_image_pages, normalize_image
 from lms_desktop.documents.preview.content import ImageOutput, is_svg
 from lms_desktop.documents.preview.messages import (
+    AppendImageRequest,
     FindRequest,
     OpenRequest,
     OpenResult,
@@ -39,31 +40,44 @@ MAX_PNG_BYTES: Final = 500_000  # a larger one is probably a photograph
 
 
 class ImageHandler:
-    """Handles one image file. Its methods raise `PreviewError` if it has too many pixels."""
+    """Handles an image file and any appended ones. Raises `PreviewError` if it has too many pixels."""
 
     def __init__(self, request: OpenRequest) -> None:
-        self._data = request.data
+        self._pages: list[tuple[bytes, int]] = []  # (file, page in that file)
+        self._sizes: list[tuple[float, float]] = []
         self._rotations = request.rotations
         self._cached: tuple[tuple[int, int], Image.Image] | None = None
+        for data in (request.data, *request.appended):
+            self._add_pages(data)
 
     def describe(self) -> OpenResult:
         """Return the page sizes and decode the first page in advance."""
+        self._decode_page(0, CACHE_PIXELS[0])
+        return OpenResult(self._sizes, is_image=all(page == 0 for _data, page in self._pages))
+
+    def _add_pages(self, data: bytes) -> None:
         sizes = []
-        image = self._open()
+        image = open_image(data, FORMATS)
         for page in range(min(count_image_pages(image), MAX_PAGES)):
             image.seek(page)
             width, height = image.size
             is_sideways = image.format != "TIFF" and image.getexif().get(ExifTags.Base.Orientation, 1) > 4
-            if is_sideways != (self._rotations.get(page, 0) % 2 == 1):
+            if is_sideways != (self._rotations.get(len(self._pages) + page, 0) % 2 == 1):
                 width, height = height, width
             scale = min(POINTS_PER_PIXEL, MAX_SIDE_PT / max(width, height))
             sizes.append((width * scale, height * scale))
-        self._decode_page(0, CACHE_PIXELS[0])
-        return OpenResult(sizes, is_image=len(sizes) == 1)
+        self._pages += [(data, page) for page in range(len(sizes))]
+        self._sizes += sizes
 
     def handle(self, request: PreviewRequest) -> Any:
         """Serve a page request. Text comes from OCR; search and selection return nothing."""
         match request:
+            case AppendImageRequest(data):
+                try:
+                    self._add_pages(data)
+                except Exception:  # a malicious file can make a decoder raise anything
+                    return OpenResult(problem="damaged")
+                return OpenResult(self._sizes)
             case RenderRequest(page, width, height):
                 image = self._decode_page(page, CACHE_PIXELS[width * height > CACHE_PIXELS[0]])
                 return RenderedPage(
@@ -75,14 +89,12 @@ class ImageHandler:
                 return []
         return TextSpan()
 
-    def _open(self) -> Image.Image:
-        return open_image(self._data, FORMATS)
-
     def _decode_page(self, page: int, max_pixels: int) -> Image.Image:
         if self._cached is None or self._cached[0] != (page, max_pixels):
             self._cached = None  # free its memory first
-            image = self._open()
-            image.seek(page)
+            data, page_in_file = self._pages[page]
+            image = open_image(data, FORMATS)
+            image.seek(page_in_file)
             self._cached = (
                 (page, max_pixels),
                 normalize_image(image, max_pixels).rotate(-90 * self._rotations.get(page, 0), expand=True),

@@ -14,12 +14,20 @@ Rect = tuple[float, float, float, float]
 class OpenRequest(msgspec.Struct, tag=True):
     """Open a file. The response is an `OpenResult`.
 
-    An empty `name` means a PDF. `rotations` gives the clockwise quarter turns of each page.
+    An empty `name` means a PDF. `rotations` gives the clockwise quarter turns of each page. `appended`
+    repeats the images of earlier `AppendImageRequest`s when an image is reopened.
     """
 
     name: str
     data: bytes
     rotations: dict[int, int]
+    appended: tuple[bytes, ...] = ()
+
+
+class AppendImageRequest(msgspec.Struct, tag=True):
+    """Add an image's pages after those of the open image. The response is an `OpenResult` for all pages."""
+
+    data: bytes
 
 
 class RenderRequest(msgspec.Struct, tag=True):
@@ -117,6 +125,7 @@ class BlockPages(msgspec.Struct):
 
 PreviewRequest = (
     OpenRequest
+    | AppendImageRequest
     | RenderRequest
     | TextRequest
     | FindRequest

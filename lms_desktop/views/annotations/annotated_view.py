@@ -15,12 +15,16 @@ from lms_desktop.client.paper.annotations import SCRIPT_FILE, ScriptGeometry
 from lms_desktop.client.paper.documents import ScriptDocument
 from lms_desktop.i18n import _
 from lms_desktop.views.annotations.comments import AnnotationList, CommentCard
-from lms_desktop.views.annotations.layers import AnnotationLayer, LineLayer, PageLayer
+from lms_desktop.views.annotations.layers import AnnotationLayer, LineLayer, PageLayer, WordLayer
 from lms_desktop.views.viewer.file_actions import FetchBytes, FileActions, portable_file_name
 from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.viewer.prose_view import ProseView
 from lms_desktop.views.viewer.text_view import TextView
-from lms_desktop.views.widgets.common import MenuEntry, hbox
+from lms_desktop.views.widgets.common import MenuEntry, hbox, vbox
 from lms_desktop.views.widgets.tasks import TaskScope
+
+LIST_WIDTH = 260
+LIST_HEIGHT = 140
 
 
 class AnnotatedView(QWidget):
@@ -30,6 +34,7 @@ class AnnotatedView(QWidget):
         open_file: Shows the submission's file with the given name. It is not needed for a scanned script,
             which is a single file.
         editable: Whether the comment card can be edited. `AnnotationEditor` applies the edits.
+        list_below: Put the list below the file instead of beside it, for a narrow column.
 
     Attributes:
         layer: The open file's annotation layer, or None if its file type cannot be annotated.
@@ -48,6 +53,7 @@ class AnnotatedView(QWidget):
         open_file: Callable[[str], Awaitable[None]] | None = None,
         *,
         editable: bool = False,
+        list_below: bool = False,
     ) -> None:
         super().__init__()
         self.file = file
@@ -60,12 +66,19 @@ class AnnotatedView(QWidget):
         self.list = AnnotationList()
         self.list.hide()
         self.list.chosen.connect(lambda annotation: tasks.start(self._choose(annotation), key="open"))
-        self.setLayout(hbox(file, self.list, stretch=0))
+        if list_below:
+            self.list.setFixedHeight(LIST_HEIGHT)
+            self.setLayout(vbox(file, self.list, stretch=0))
+        else:
+            self.list.setFixedWidth(LIST_WIDTH)
+            self.setLayout(hbox(file, self.list, stretch=0))
         self.card = CommentCard(self, editable=editable)
         self.card.closed.connect(lambda: self.select(None))
-        self._page_layer = PageLayer(file.reader.view)
+        self._page_layer = PageLayer(file.reader.view, file.photos)
         self._connect(self._page_layer)
         file.file_changed.connect(self._on_file_changed)
+        file.photo_added.connect(self._update)
+        file.reader.fits_whole_image = False  # Handwriting would be too small to read.
 
     async def show_script(self, document: ScriptDocument, name: str) -> None:
         """Open a student's scanned script. Saved copies are called `name`, with ".pdf" added."""
@@ -143,6 +156,9 @@ class AnnotatedView(QWidget):
         if isinstance(self.file.view, TextView):
             self.layer = LineLayer(self.file.view)
             self._connect(self.layer)
+        elif isinstance(self.file.view, ProseView):
+            self.layer = WordLayer(self.file.view)
+            self._connect(self.layer)
         self.select(None)
         self.layer_changed.emit()
 
@@ -150,10 +166,10 @@ class AnnotatedView(QWidget):
         shown = {self.selected.id: self.selected} if self.selected else {}
         shown |= {annotation.id: annotation for annotation in self.annotations}
         numbered = number_annotations(shown.values())
-        path = self.file.path
+        path = () if self.file.photos.shown else self.file.path  # Each photo is named in the list.
         self.list.set_annotations(numbered, path, self.file.format_name)
         if self.layer is not None:
-            in_file = [entry for entry in numbered if entry[1].path == path]
+            in_file = [entry for entry in numbered if self.file.shows(entry[1].path)]
             self.layer.set_annotations(in_file, self.selected.id if self.selected else 0)
 
     def _place_card(self) -> None:

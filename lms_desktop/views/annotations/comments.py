@@ -16,7 +16,6 @@ from lms_desktop.views.widgets.dialogs import text_edit
 from lms_desktop.views.widgets.direction import BidiDelegate
 
 CARD_WIDTH = 300
-LIST_WIDTH = 260
 
 
 class CommentCard(Card):
@@ -97,7 +96,6 @@ class AnnotationList(QListWidget):
         named(self, "annotations.list", _("Annotations"))
         self.setItemDelegate(BidiDelegate(self))
         self.setProperty("role", "comments")
-        self.setFixedWidth(LIST_WIDTH)
         self.setWordWrap(True)
         self.setTextElideMode(Qt.TextElideMode.ElideNone)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)

@@ -21,10 +21,10 @@ from lms_desktop.documents.annotation_shapes import highlight_colour, ink_colour
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
-from lms_desktop.views.annotations.layers import LineLayer, PageLayer
+from lms_desktop.views.annotations.layers import LineLayer
 from lms_desktop.views.annotations.stray_annotations import StrayAnnotationsBanner
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import attach_menu, hbox, icon_button, label, shortcut
+from lms_desktop.views.widgets.common import attach_menu, hbox, icon_button, label, reserve_space, shortcut
 from lms_desktop.views.widgets.lists import move_to_overflow
 
 MAX_UNDO = 500
@@ -120,6 +120,7 @@ class AnnotationEditor(QWidget):
         list_button.toggled.connect(self._view.list.setVisible)
         others = (self._colour_button, self._undo_button, self._redo_button, list_button)
         self.setLayout(hbox(*self._tool_buttons.values(), *others, gap=0))
+        reserve_space(self._tool_buttons[AnnotationKind.INK])
         move_to_overflow(self._tool_buttons[None], *others)
 
     def show_student(self, row: GradingRow) -> None:
@@ -169,12 +170,19 @@ class AnnotationEditor(QWidget):
         return None if self._version is None else self._version.submission
 
     @property
+    def _pointer_tool(self) -> AnnotationKind | None:
+        """The chosen tool, if the pointer can use it on the open file."""
+        layer = self._view.layer
+        if layer is None or isinstance(layer, LineLayer) or self._tool not in layer.tools:
+            return None
+        return self._tool
+
+    @property
     def _colour(self) -> AnnotationColour:
-        tool = None if isinstance(self._view.layer, LineLayer) else self._tool
-        return self._colours.get(tool, AnnotationColour.YELLOW)
+        return self._colours.get(self._pointer_tool, AnnotationColour.YELLOW)
 
     def _is_in_open_file(self, annotation: Annotation) -> bool:
-        return annotation.submission == self._source and annotation.path == self._view.file.path
+        return annotation.submission == self._source and self._view.file.shows(annotation.path)
 
     def _latest_step(self, steps: deque[_UndoStep]) -> _UndoStep | None:
         return next(
@@ -201,14 +209,13 @@ class AnnotationEditor(QWidget):
         if not self._tool_buttons[tool].isEnabled():
             return
         self._view.file.focus()
-        if isinstance(self._view.layer, LineLayer) and tool is AnnotationKind.COMMENT:
-            self._view.layer.add_comment()
-        else:
+        layer = self._view.layer
+        if tool is None or layer is None or not layer.mark_selection(tool):
             self._tool = tool
         self._update()
 
     def _choose_colour(self, colour: AnnotationColour) -> None:
-        self._colours[None if isinstance(self._view.layer, LineLayer) else self._tool] = colour
+        self._colours[self._pointer_tool] = colour
         if (selected := self._view.selected) is not None:
             recoloured = replace(self._stored(selected) or selected, colour=colour)
             self._change(recoloured)
@@ -283,13 +290,14 @@ class AnnotationEditor(QWidget):
         layer = self._view.layer
         self._view.set_annotations([] if source is None else self._annotations_on(source))
         if layer is not None:
-            layer.tool = self._tool
+            layer.tool = self._pointer_tool
             layer.new_annotation = None if source is None else partial(self._new_annotation, source)
         can_annotate = source is not None and layer is not None
-        has_pages = isinstance(layer, PageLayer)
+        tools = layer.tools if layer else ()
         for tool, tool_button in self._tool_buttons.items():
-            tool_button.setEnabled(can_annotate and (has_pages or tool in (None, AnnotationKind.COMMENT)))
-            tool_button.setChecked(can_annotate and tool is (self._tool if has_pages else None))
+            tool_button.setEnabled(can_annotate and tool in (None, *tools))
+            tool_button.setChecked(can_annotate and tool is self._pointer_tool)
+        self._tool_buttons[AnnotationKind.INK].setVisible(layer is None or AnnotationKind.INK in tools)
         self._colour_button.setEnabled(can_annotate)
         self._colour_button.setIcon(self._swatches[self._colour])
         self._undo_button.setEnabled(self._latest_step(self._undo) is not None)

@@ -6,19 +6,39 @@ from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QLineF, QObject, QPointF, QRectF, Qt, Signal
-from PySide6.QtGui import QColor, QHelpEvent, QMouseEvent, QPainter, QPainterPathStroker, QPen, QTextCursor
-from PySide6.QtWidgets import QToolTip
+from PySide6.QtGui import (
+    QColor,
+    QHelpEvent,
+    QMouseEvent,
+    QPainter,
+    QPainterPathStroker,
+    QPen,
+    QTextCharFormat,
+    QTextCursor,
+)
+from PySide6.QtWidgets import QTextEdit, QToolTip
 from shiboken6 import isValid
 
-from lms_desktop.assessment.annotations import MAX_POINTS, UNITS_PER_POINT, Annotation, AnnotationKind, Point
+from lms_desktop.assessment.annotations import (
+    MAX_POINTS,
+    UNITS_PER_POINT,
+    Annotation,
+    AnnotationKind,
+    Point,
+    WordRange,
+)
 from lms_desktop.documents import annotation_shapes as shapes
+from lms_desktop.documents.text_search import string_offset, utf16_offset
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
+from lms_desktop.views.viewer.photo_pages import PhotoPages
+from lms_desktop.views.viewer.prose_view import ProseView
 from lms_desktop.views.viewer.text_view import TextView
 from lms_desktop.views.widgets.common import plain_tooltip
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 
 PIN_RADIUS_PX = 10
+WORD_PIN_RADIUS_PX = 8
 CLICK_TOLERANCE_PX = 4
 MIN_INK_STEP_PX = 2
 MIN_HIGHLIGHT_PT = 12
@@ -31,6 +51,7 @@ class AnnotationLayer(QObject):
         created: Emitted with a new annotation.
         clicked: Emitted with the annotation under a click, or None.
         moved: Emitted when the view scrolls or zooms.
+        tools: The tools that apply to this kind of file.
         tool: What the pointer draws, or None to select.
         new_annotation: Returns a blank annotation for the open file. None makes the layer read-only.
     """
@@ -38,8 +59,9 @@ class AnnotationLayer(QObject):
     created = Signal(object)
     clicked = Signal(object)
     moved = Signal()
+    tools: tuple[AnnotationKind, ...]
 
-    def __init__(self, view: PdfCanvas | TextView) -> None:
+    def __init__(self, view: PdfCanvas | TextView | ProseView) -> None:
         super().__init__(view)
         self.viewport = view.viewport()
         self.tool: AnnotationKind | None = None
@@ -70,6 +92,10 @@ class AnnotationLayer(QObject):
     def add_comment(self) -> None:
         """Start a comment at the keyboard's position."""
         raise NotImplementedError
+
+    def mark_selection(self, tool: AnnotationKind) -> bool:
+        """Apply a tool to the selected text. Return False if the tool needs the pointer instead."""
+        return False
 
     def _paint(self, painter: QPainter) -> None:
         raise NotImplementedError
@@ -108,7 +134,10 @@ def _is_press(event: QMouseEvent) -> bool:
 class PageLayer(AnnotationLayer):
     """Highlights, comments and ink on the pages of a PDF, office document or image."""
 
-    def __init__(self, canvas: PdfCanvas) -> None:
+    tools = (AnnotationKind.HIGHLIGHT, AnnotationKind.COMMENT, AnnotationKind.INK)
+
+    def __init__(self, canvas: PdfCanvas, photos: PhotoPages) -> None:
+        self._photos = photos
         self._canvas = canvas
         self._drawing: Annotation | None = None
         self._last_position = QPointF()
@@ -121,11 +150,13 @@ class PageLayer(AnnotationLayer):
 
     def bounds(self, annotation: Annotation) -> QRectF:
         """Return the area of an annotation, or an empty one if its page does not exist."""
-        if annotation.page >= len(self._canvas.sizes):
+        if self._page_of(annotation) >= len(self._canvas.sizes):
             return QRectF()
         pad = 3 + (PIN_RADIUS_PX if annotation.kind is AnnotationKind.COMMENT else 0)
         box = shapes.annotation_path(annotation).boundingRect()
-        return self._canvas.page_transform(annotation.page).mapRect(box).adjusted(-pad, -pad, pad, pad)
+        return (
+            self._canvas.page_transform(self._page_of(annotation)).mapRect(box).adjusted(-pad, -pad, pad, pad)
+        )
 
     def scroll_to(self, annotation: Annotation) -> None:
         """Scroll unless the annotation is already visible."""
@@ -146,19 +177,31 @@ class PageLayer(AnnotationLayer):
             while self._pin_at(position) is not None:
                 position += QPointF(0, step)
             blank = self.new_annotation(AnnotationKind.COMMENT)
-            self.created.emit(replace(blank, page=page, points=self._to_page(page, [position])))
+            self.created.emit(self._place(blank, page, position))
+
+    def _page_of(self, annotation: Annotation) -> int:
+        """Return an annotation's page on the canvas, where other photos may precede its own."""
+        photo = self._photos.shown.get(annotation.path[0])
+        return annotation.page + (photo.first_page if photo else 0)
+
+    def _place(self, blank: Annotation, page: int, position: QPointF) -> Annotation:
+        """Anchor a new annotation in the file that a page of the canvas belongs to."""
+        points = self._to_page(page, [position])
+        if photo := self._photos.at_page(page):
+            return replace(blank, path=(photo.file.name,), page=page - photo.first_page, points=points)
+        return replace(blank, page=page, points=points)
 
     def _visible(self) -> list[tuple[int, Annotation]]:
         pages = self._canvas.visible_pages()
-        return [entry for entry in self._numbered if entry[1].page in pages]
+        return [entry for entry in self._numbered if self._page_of(entry[1]) in pages]
 
     def _pin(self, annotation: Annotation) -> QPointF:
-        return self._canvas.page_transform(annotation.page).map(shapes.pin_position(annotation))
+        return self._canvas.page_transform(self._page_of(annotation)).map(shapes.pin_position(annotation))
 
     def _paint(self, painter: QPainter) -> None:
         visible = self._visible()
         for _number, annotation in visible + ([(0, self._drawing)] if self._drawing else []):
-            painter.setTransform(self._canvas.page_transform(annotation.page))
+            painter.setTransform(self._canvas.page_transform(self._page_of(annotation)))
             pixels_per_point = abs(painter.transform().determinant()) ** 0.5
             shapes.draw_shape(painter, annotation, 2 / pixels_per_point)  # visible on a zoomed-out photo
         painter.resetTransform()
@@ -180,7 +223,9 @@ class PageLayer(AnnotationLayer):
         stroker.setWidth(3 * CLICK_TOLERANCE_PX)
         hits = []
         for _number, annotation in self._visible():
-            path = self._canvas.page_transform(annotation.page).map(shapes.annotation_path(annotation))
+            path = self._canvas.page_transform(self._page_of(annotation)).map(
+                shapes.annotation_path(annotation)
+            )
             if (stroker.createStroke(path) if annotation.kind is AnnotationKind.INK else path).contains(
                 position
             ):
@@ -210,9 +255,8 @@ class PageLayer(AnnotationLayer):
             self.clicked.emit(pin)
             for page in self._canvas.visible_pages():
                 if pin is None and self._canvas.paper_rect(page).contains(position):
-                    points = self._to_page(page, [position])
                     self._last_position = position
-                    self._drawing = replace(self.new_annotation(self.tool), page=page, points=points)
+                    self._drawing = self._place(self.new_annotation(self.tool), page, position)
         elif self._drawing is not None:
             drawing = self._drawing = self._extend(self._drawing, position)
             if event.type() == QEvent.Type.MouseButtonRelease:
@@ -227,7 +271,7 @@ class PageLayer(AnnotationLayer):
         return True
 
     def _extend(self, drawing: Annotation, position: QPointF) -> Annotation:
-        point = self._to_page(drawing.page, [position])
+        point = self._to_page(self._page_of(drawing), [position])
         if drawing.kind is AnnotationKind.HIGHLIGHT:
             return replace(drawing, points=drawing.points[:1] + point)
         if (
@@ -253,7 +297,7 @@ class PageLayer(AnnotationLayer):
         pad_x, pad_y = (max(MIN_HIGHLIGHT_PT - side, 0) / 2 for side in (area.width(), area.height()))
         boxes = [area.adjusted(-pad_x, -pad_y, pad_x, pad_y)]
         try:
-            lines = await self._canvas.text_lines_between(drawing.page, first, last)
+            lines = await self._canvas.text_lines_between(self._page_of(drawing), first, last)
             if any(
                 line.adjusted(-MIN_HIGHLIGHT_PT, -3, MIN_HIGHLIGHT_PT, 3).contains(first) for line in lines
             ):
@@ -270,6 +314,8 @@ class PageLayer(AnnotationLayer):
 
 class LineLayer(AnnotationLayer):
     """Comments on lines of code or text. The start of each is shown beside its first line."""
+
+    tools = (AnnotationKind.COMMENT,)
 
     def __init__(self, view: TextView) -> None:
         self._view = view
@@ -304,6 +350,10 @@ class LineLayer(AnnotationLayer):
             cursor.clearSelection()
             self._view.setTextCursor(cursor)
             self.created.emit(replace(self.new_annotation(AnnotationKind.LINES), lines=(first, last)))
+
+    def mark_selection(self, tool: AnnotationKind) -> bool:
+        self.add_comment()
+        return True
 
     def _layout(self) -> list[tuple[int, Annotation, QRectF, QPointF]]:
         """Return the visible annotations with their areas and pins. Pins on one line sit side by side."""
@@ -340,3 +390,100 @@ class LineLayer(AnnotationLayer):
     def _annotation_at(self, position: QPointF) -> Annotation | None:
         hits = [entry for entry in self._layout() if entry[2].contains(position)]
         return min(hits, key=lambda entry: QLineF(entry[3], position).length())[1] if hits else None
+
+
+class WordLayer(AnnotationLayer):
+    """Highlights and comments on the words of a typed answer.
+
+    Annotations count code points, whereas Qt's cursors count UTF-16 code units.
+    """
+
+    tools = (AnnotationKind.HIGHLIGHT, AnnotationKind.COMMENT)
+
+    def __init__(self, view: ProseView) -> None:
+        self._view = view
+        self._cursors: dict[int, QTextCursor] = {}  # by annotation ID
+        super().__init__(view)
+
+    def set_annotations(self, numbered: Sequence[tuple[int, Annotation]], selected: int = 0) -> None:
+        self._cursors = {annotation.id: self._select(annotation) for _number, annotation in numbered}
+        highlights = []
+        for _number, annotation in numbered:
+            style = QTextCharFormat()
+            style.setBackground(shapes.highlight_colour(annotation.colour))
+            style.setFontUnderline(annotation.id == selected)
+            highlight = QTextEdit.ExtraSelection()
+            highlight.cursor = self._cursors[annotation.id]
+            highlight.format = style
+            highlights.append(highlight)
+        self._view.setExtraSelections(highlights)
+        super().set_annotations(numbered, selected)
+
+    def bounds(self, annotation: Annotation) -> QRectF:
+        """Return the area between the first and the last marked character."""
+        cursor = self._select(annotation)
+        end = self._view.cursorRect(cursor)
+        cursor.setPosition(cursor.selectionStart())
+        return QRectF(end | self._view.cursorRect(cursor))
+
+    def scroll_to(self, annotation: Annotation) -> None:
+        """Move the text cursor to the end of the marked words, so that reading continues there."""
+        cursor = self._select(annotation)
+        cursor.clearSelection()
+        self._view.setTextCursor(cursor)
+
+    def add_comment(self) -> None:
+        """Start a comment on the selection, or on the word at the cursor."""
+        self._mark(AnnotationKind.COMMENT)
+
+    def mark_selection(self, tool: AnnotationKind) -> bool:
+        has_selection = self._view.textCursor().hasSelection()
+        if has_selection:
+            self._mark(tool)
+        return has_selection
+
+    def _mark(self, kind: AnnotationKind) -> None:
+        cursor = self._view.textCursor()
+        if not cursor.hasSelection():
+            cursor.select(QTextCursor.SelectionType.WordUnderCursor)
+        text = self._view.text
+        start = string_offset(text, cursor.selectionStart())
+        words = WordRange.of(text, start, string_offset(text, cursor.selectionEnd()))
+        if words.quote and self.new_annotation is not None:
+            self.created.emit(replace(self.new_annotation(kind), words=words))
+
+    def _select(self, annotation: Annotation) -> QTextCursor:
+        text = self._view.text
+        offsets = annotation.offsets_in(text)
+        cursor = QTextCursor(self._view.document())
+        cursor.setPosition(utf16_offset(text, offsets.start))
+        cursor.setPosition(utf16_offset(text, offsets.stop), QTextCursor.MoveMode.KeepAnchor)
+        return cursor
+
+    def _on_mouse(self, event: QMouseEvent) -> bool:
+        if event.type() != QEvent.Type.MouseButtonRelease:
+            return False
+        clicked = self._annotation_at(event.position()) if self._is_click(event) else None
+        self.clicked.emit(clicked)
+        if clicked is None and self.tool is not None:
+            self._mark(self.tool)
+        return False
+
+    def _pin(self, annotation: Annotation) -> QPointF:
+        end = self._view.cursorRect(self._cursors[annotation.id])
+        return QPointF(end.left(), end.top() - WORD_PIN_RADIUS_PX / 2)
+
+    def _paint(self, painter: QPainter) -> None:
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        for number, annotation in self._numbered:
+            if number:
+                shapes.draw_pin(painter, self._pin(annotation), WORD_PIN_RADIUS_PX, number, annotation.colour)
+
+    def _annotation_at(self, position: QPointF) -> Annotation | None:
+        offset = self._view.cursorForPosition(position.toPoint()).position()
+        for number, annotation in reversed(self._numbered):
+            cursor = self._cursors[annotation.id]
+            is_on_pin = number and QLineF(self._pin(annotation), position).length() <= WORD_PIN_RADIUS_PX
+            if is_on_pin or cursor.selectionStart() <= offset <= cursor.selectionEnd():
+                return annotation
+        return None

@@ -31,15 +31,24 @@ def format_adjustment(points: int | None) -> str:
 class CommentBankDialog(Dialog):
     """Lists a course's comments and emits `chosen` with the one to insert.
 
-    `selected` is the selected feedback text, which prefills a new comment.
+    `selected` is the selected feedback text, which prefills a new comment. The `earlier` comments on this
+    assignment are listed after the bank's own. Editing one adds it to the bank.
     """
 
     chosen = Signal(object)
 
-    def __init__(self, parent: QWidget, context: PageContext, course: int, selected: str) -> None:
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        course: int,
+        selected: str,
+        earlier: tuple[Comment, ...] = (),
+    ) -> None:
         super().__init__(parent, "bank", _("Comment bank"), _("&Insert"), context.messages, width=720)
         self._context = context
         self._course = course
+        self._earlier = earlier
         self._comments: tuple[Comment, ...] = ()
         self.filter = named(QLineEdit(), "bank.filter", _("Search comments"))
         self.filter.setPlaceholderText(_("Type to search, then press Enter to insert"))
@@ -72,6 +81,7 @@ class CommentBankDialog(Dialog):
             _("&Delete"), "bank.delete", kind="danger", on_click=self._delete_current
         )
         self.add(self.filter, self.list, self._empty, hbox(new, self._edit_button, self._delete_button, None))
+        self.list.row_selected.connect(lambda _comment: self._update_delete_button())
         self.accepted.connect(self._choose)  # After closing, so that focus can move to the feedback field.
         self._show()
         self.filter.setFocus()
@@ -81,7 +91,9 @@ class CommentBankDialog(Dialog):
         self.tasks.start(self._fetch_comments(), key="load", on_error=self.show_error)
 
     async def _fetch_comments(self) -> None:
-        self._comments = await api.list_comments(self._context.session, course=self._course)
+        saved = await api.list_comments(self._context.session, course=self._course)
+        texts = {comment.text for comment in saved}
+        self._comments = (*saved, *(comment for comment in self._earlier if comment.text not in texts))
         self._show()
 
     def _show(self) -> None:
@@ -92,9 +104,14 @@ class CommentBankDialog(Dialog):
             self.list.select(matches[0].comment)
         self._empty.setVisible(not self._comments)
         self.list.setVisible(bool(self._comments))
-        for widget in (self.submit_button, self._edit_button, self._delete_button):
+        for widget in (self.submit_button, self._edit_button):
             widget.setEnabled(bool(matches))
+        self._update_delete_button()
         self.fit_to_content()
+
+    def _update_delete_button(self) -> None:
+        comment = self.list.selected_row()
+        self._delete_button.setEnabled(comment is not None and comment.is_in_bank)
 
     def _choose(self) -> None:
         comment = self.list.selected_row()
@@ -104,7 +121,7 @@ class CommentBankDialog(Dialog):
     def _edit_current(self) -> None:
         comment = self.list.selected_row()
         if comment is not None:
-            self._edit(comment, comment.text)
+            self._edit(comment if comment.is_in_bank else None, comment.text)
 
     def _edit(self, comment: Comment | None, text: str) -> None:
         dialog = EditCommentDialog(self, self._context, self._course, text, comment)
@@ -113,7 +130,7 @@ class CommentBankDialog(Dialog):
 
     def _delete_current(self) -> None:
         comment = self.list.selected_row()
-        if comment is not None:
+        if comment is not None and comment.is_in_bank:
             self.tasks.start(self._delete(comment), busy=self._delete_button, on_error=self.show_error)
 
     async def _delete(self, comment: Comment) -> None:

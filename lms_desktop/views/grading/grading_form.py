@@ -49,12 +49,15 @@ from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.focus import scroll_into_view
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.screen_reader import announce
 
 REQUEST_PREVIEW_LENGTH = 240
 MIN_RUBRIC_HEIGHT = 140  # pixels
 MIN_FEEDBACK_LINES = 4
 FEEDBACK_PADDING = 28  # pixels around the caption and the text
 STATUS_HEIGHT = 46  # pixels for three lines
+LABELLED_KEYS = (Qt.Key.Key_G, Qt.Key.Key_C, Qt.Key.Key_Z)
+"""The shortcuts that the page's labels name. They also work in the points field, which needs no letters."""
 
 
 class GradingForm(QWidget):
@@ -119,6 +122,9 @@ class GradingForm(QWidget):
         self.regrade_button = button(
             _("&Update grade ..."), "grading.correct", kind="primary", on_click=self.regrade_requested.emit
         )
+        self._next_button = button(
+            _("Save and next (Ctrl+Enter)"), "grading.save_next", on_click=self.next_requested.emit
+        )
         self._history = button(
             _("&History"),
             "grading.history",
@@ -162,6 +168,7 @@ class GradingForm(QWidget):
             self._rubric_area,
             hbox(self._points_field, self._completion_field, None),
             feedback_area,
+            self._next_button,
             FlowLayout(self.attach_button, self.resubmit_button, first_at_left=True),
             hbox(self._save_status, self.regrade_button, stretch=0),
             gap=4,
@@ -289,6 +296,7 @@ class GradingForm(QWidget):
         self._set_fields(student.latest_grade or GradeContent())
         self.is_dirty = student.has_autosave
         self.error_banner.set_message("")
+        restyle(self.points, invalid=False)
         self._note.hide()
         self.show_conflict(None)
         is_new_student = self._row is None or self._row.student != student.student
@@ -346,6 +354,23 @@ class GradingForm(QWidget):
             points, self.feedback.toPlainText().strip(), self.returned, rubric=self._assessment
         )
         return rescore_grade(grade, self._maximum)
+
+    @property
+    def points_error(self) -> str:
+        """Why the typed points cannot be saved, or ""."""
+        try:
+            parse_points(self.points.text(), maximum=self._maximum)
+        except InvalidInputError as error:
+            return f"{error.message} {error.hint}".strip()
+        return ""
+
+    def check_points(self) -> bool:
+        """Return whether the points are valid. If not, select them for correction."""
+        if error := self.points_error:
+            self.points.setFocus()
+            self.points.selectAll()
+            announce(self.points, error)
+        return not error
 
     def mark_clean(self) -> None:
         """Clear the dirty flag once the draft has been queued for saving."""
@@ -428,11 +453,7 @@ class GradingForm(QWidget):
 
     def _on_edit(self) -> None:
         self.is_dirty = True
-        try:
-            parse_points(self.points.text(), maximum=self._maximum)
-            self.error_banner.set_message("")
-        except InvalidInputError as error:
-            self.error_banner.set_message(f"{error.message} {error.hint}".strip(), "danger")
+        self.error_banner.set_message(self.points_error, "danger")
         restyle(self.points, invalid=bool(self.error_banner.text()))
         if self._row is not None:
             self.versions.show_grade(self._row, self.value())
@@ -469,6 +490,11 @@ class GradingForm(QWidget):
         """Turn Esc, Ctrl+Enter and Undo (when there is no typing to undo) into signals."""
         if event.type() == QEvent.Type.FocusIn:
             scroll_into_view(self, cast(QWidget, watched))
+        if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.ShortcutOverride:
+            if event.key() == Qt.Key.Key_Return and event.modifiers() & Qt.KeyboardModifier.ControlModifier:
+                event.accept()  # Handled as a key press, after a selected suggestion has been inserted.
+                return True
+            return watched is self.points and event.key() in LABELLED_KEYS and not event.modifiers()
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             if event.key() == Qt.Key.Key_Escape:
                 self.escape_pressed.emit()

@@ -12,13 +12,14 @@ from functools import partial
 from pathlib import PurePosixPath
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QTabWidget, QWidget
+from PySide6.QtWidgets import QAbstractScrollArea, QTabWidget, QWidget
 
+from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.bulk_download import student_folder_name
-from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
+from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment, earlier_comments
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict
 from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
@@ -56,6 +57,7 @@ from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.student_posts import StudentPostsPane
 from lms_desktop.views.grading.student_script import ScriptNotices, ScriptOpener
+from lms_desktop.views.grading.suggestions import CommentSuggestions
 from lms_desktop.views.grading.work_cache import MAX_PREFETCH_BYTES, PREFETCH_COUNT, SubmissionCache
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
@@ -65,6 +67,7 @@ from lms_desktop.views.screen.student_links import StudentButton, open_student, 
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser, default_file
 from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.viewer.photo_pages import Photo
 from lms_desktop.views.widgets.common import (
     Banner,
     FillScrollArea,
@@ -123,6 +126,7 @@ class GradingPage(Page):
         ("V / H / N / D", N_("Select, highlight, comment or draw")),
         ("Shift+N", N_("Add a comment without the mouse")),
         ("G", N_("Points")),
+        ("PgUp / PgDown", N_("Scroll the work from the points field")),
         ("C", N_("Feedback")),
         ("Ctrl+Enter", N_("Save and go to the next student")),
         ("/", N_("Comment bank (in a field: Ctrl+/)")),
@@ -142,6 +146,7 @@ class GradingPage(Page):
         self._row: GradingRow | None = None
         self._cache = SubmissionCache(context.session)
         self.autosaver = GradeAutosaver(context, self._assignment, self._save_form, self._on_saved)
+        self._earlier_annotations: tuple[Comment, ...] = ()
         self._undoing = False
         self._title = label("", "title", wrap=True)
         self._subtitle = label("", "muted", wrap=True)
@@ -195,6 +200,10 @@ class GradingPage(Page):
             "M": self.menu.button.showMenu,
         }.items():
             shortcut(self, key, action)
+        shortcut(self.form.points, "PgDown", partial(self._scroll_work, 1), inside=True)
+        shortcut(self.form.points, "PgUp", partial(self._scroll_work, -1), inside=True)
+        CommentSuggestions(self, self.form.feedback, self._earlier_feedback)
+        CommentSuggestions(self, self.annotated.card.text, lambda: self._earlier_annotations)
 
     def _build_viewer(self) -> QWidget:
         self._file_actions = files = FileActions(self, self.context, self.tasks, lambda: self.file.siblings())
@@ -205,11 +214,14 @@ class GradingPage(Page):
             self.tasks,
             on_open_externally=lambda: files.open(self.file.export_name, self.file.data),
         )
+        self.file.rename_photo = self._with_student_name
+        self.file.photo_reached.connect(self._on_photo_reached)
         self.reader = self.file.reader
         self.annotated = AnnotatedView(
             self.file, self.tasks, lambda name: self._show_file(self.chooser.select(name)), editable=True
         )
         self.annotator = AnnotationEditor(self, self.annotated, self._assignment)
+        self.annotated.created.connect(self._on_annotation_created)
         self.file.add_tool(self.annotator)
         exports = self.annotated.export_entries(files)
         self.file.add_overflow_menu(
@@ -481,6 +493,8 @@ class GradingPage(Page):
 
     def save_and_next(self) -> None:
         """Save the draft and move to the next student's points field."""
+        if not self.form.check_points():
+            return
         before = self._row
         self.move_selection(1)
         if self._row is before:
@@ -490,6 +504,8 @@ class GradingPage(Page):
 
     def next_ungraded(self) -> None:
         """Select the next student who needs grading, wrapping around at the end."""
+        if not self.form.check_points():
+            return
         rows = self.list.rows.rows
         index = next(
             (n for n, item in enumerate(rows) if self._row and item.student == self._row.student), -1
@@ -503,12 +519,17 @@ class GradingPage(Page):
                 return
         self.messages.info(_("No more submissions to grade"))
 
+    def _scroll_work(self, screens: int) -> None:
+        if isinstance(self.file.view, QAbstractScrollArea):
+            bar = self.file.view.verticalScrollBar()
+            bar.setValue(bar.value() + screens * bar.pageStep())
+
     def _on_select(self, student: GradingRow | None) -> None:
         if student is None or self._grading_list is None:
             return
         if self._row is not None and student.student == self._row.student:
             return
-        self._save_form()
+        self._leave_student()
         self._row = self.autosaver.with_local_edits(student)
         self.form.show_row(self._row)
         self._update_student_button()
@@ -609,16 +630,19 @@ class GradingPage(Page):
     def _points_error_key(self, student: GradingRow) -> str:
         return f"points/{self._assignment}/{student.student}"
 
+    def _leave_student(self) -> None:
+        """Save the form. Invalid points are reported in a message now, because their field is going away."""
+        self._save_form()
+        if self._row is not None and self.form.is_dirty and self.form.points_error:
+            error = InvalidInputError(f"{self._row.name}: {self.form.points_error}")
+            self.messages.error(error, self._points_error_key(self._row))
+
     def _save_form(self) -> None:
         """Send the form's draft, unless the grade is released and so needs an explicit regrade."""
         student = self._row
         if student is None or not self.form.is_dirty or student.released is not None:
             return
         if self.form.error_banner.text():
-            self.messages.error(
-                InvalidInputError(f"{student.name}: {self.form.error_banner.text()}"),
-                self._points_error_key(student),
-            )
             return
         self.form.mark_clean()
         self.autosaver.queue_save(student, self.form.value(), undoing=self._undoing)
@@ -688,11 +712,27 @@ class GradingPage(Page):
 
     # Comment bank and returned files
 
+    def _earlier_feedback(self) -> tuple[Comment, ...]:
+        others = [row for row in self.list.rows.rows if self._row and row.student != self._row.student]
+        return earlier_comments(
+            grade_content(self.autosaver.with_local_edits(row)).feedback for row in others
+        )
+
+    def _on_annotation_created(self, annotation: Annotation) -> None:
+        if annotation.kind is not AnnotationKind.INK:
+            self.tasks.start(self._load_earlier_annotations(), key="comments")
+
+    async def _load_earlier_annotations(self) -> None:
+        await self.annotator.store.load_comments()
+        self._earlier_annotations = earlier_comments(self.annotator.store.comments())
+
     def open_comment_bank(self) -> None:
         """Open the comment bank to insert a comment into the feedback."""
         if self._grading_list is not None and self._row is not None:
             selected = self.form.feedback.textCursor().selection().toPlainText()
-            dialog = CommentBankDialog(self, self.context, self._grading_list.row.course, selected)
+            dialog = CommentBankDialog(
+                self, self.context, self._grading_list.row.course, selected, self._earlier_feedback()
+            )
             dialog.chosen.connect(self._insert)
             dialog.open()
 
@@ -741,14 +781,27 @@ class GradingPage(Page):
         """Show one of the open files, reading it unless `data` is given."""
         if self._open_files is None:
             return
+        is_same_work = data is None and self.file.stored_files is self._open_files
+        if is_same_work and await self.file.photos.scroll_to(file.name):
+            return
         self._returner.watch(None)
         if data is None:
             data = await self._open_files.read(file)
         await self.file.show_file(file.name, data, self._with_student_name(file), container=self._open_files)
-        if isinstance(self._open_files, DecryptedSubmission):
+        await self._watch_working_copy(file, data)
+
+    def _on_photo_reached(self, photo: Photo) -> None:
+        self.chooser.select(photo.file.name)
+        self._returner.watch(None)
+        self.tasks.start(self._watch_working_copy(photo.file, photo.data), key="photo")
+
+    async def _watch_working_copy(self, file: FileEntry, data: bytes) -> None:
+        stored = self._open_files
+        if isinstance(stored, DecryptedSubmission):
             path = await self._file_actions.working_copy(self._with_student_name(file), data)
-            self._returner.watch((file, path))
-            self.on_files_edited()
+            if stored is self._open_files:
+                self._returner.watch((file, path))
+                self.on_files_edited()
 
     def _with_student_name(self, file: FileEntry) -> FileEntry:
         """Prefix a submitted file's name with its student, so that an annotated copy can be matched later."""
@@ -843,7 +896,7 @@ class GradingPage(Page):
         if self.quiz is not None:
             self.quiz.flush()
         self.annotator.send()
-        self._save_form()
+        self._leave_student()
 
     def close_page(self) -> None:
         """Stop autosaving and drop all decrypted submissions."""

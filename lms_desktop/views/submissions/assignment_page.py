@@ -53,6 +53,7 @@ from lms_desktop.school.years import CourseScope
 from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
+from lms_desktop.views.submissions.marked_work import MarkedWorkCard
 from lms_desktop.views.submissions.own_script import load_script_card
 from lms_desktop.views.submissions.partners_card import PartnersCard
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
@@ -156,7 +157,8 @@ class AssignmentPage(Page):
             self._extension_banner,
             self._late_policy_banner,
         )
-        task = vbox(self._instructions, self._rubric, gap=16)
+        self.marked_work: MarkedWorkCard | None = None
+        self._task = task = vbox(self._instructions, self._rubric, gap=16)
         self._work = work = vbox(
             self._grade,
             self.quiz_panel,
@@ -340,6 +342,16 @@ class AssignmentPage(Page):
                 )
             )
         self.submit_panel.show_assignment(details)
+        self._show_marked_work(details.graded_version)
+
+    def _show_marked_work(self, version: SubmissionRow | None) -> None:
+        if version is not None:
+            if self.marked_work is None:  # Created on demand, because a viewer starts a subprocess.
+                self.marked_work = MarkedWorkCard(self)
+                self._task.insertWidget(0, self.marked_work)
+            self.marked_work.show_version(version)
+        if self.marked_work is not None:
+            self.marked_work.setVisible(version is not None)
 
     def _version_row(self, version: SubmissionRow) -> QWidget:
         name = _("{title}, version {number}").format(title=version.title, number=version.number)
@@ -411,6 +423,8 @@ class AssignmentPage(Page):
     def close_page(self) -> None:
         """Close the submission panel and cancel the page's tasks."""
         self.submit_panel.close_panel()
+        if self.marked_work is not None:
+            self.marked_work.file.close_file()
         super().close_page()
 
 

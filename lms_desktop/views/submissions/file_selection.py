@@ -22,9 +22,10 @@ from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
-from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, prepare_typed_answer
+from lms_desktop.client.submissions.typed_answers import check_answer, prepare_typed_answer
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.file_picker import FilePicker
 from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog

@@ -50,17 +50,44 @@ class ReceiptBox(QWidget):
         self.card: ReceiptCard | None = None
         self.error_banner = Banner("", "warning")
         self._card_layout = vbox()
-        self.setLayout(vbox(self._card_layout, self.error_banner))
+        self._is_graded = False
+        self._is_opened = False
+        self._summary = label("", "muted", wrap=True)
+        show = button(_("Show receipt"), "receipt.show", kind="link", on_click=self._open)
+        self._line = wrap_layout(hbox(self._summary, show, stretch=0))
+        self._line.hide()
+        self.setLayout(vbox(self._line, self._card_layout, self.error_banner))
         self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._poll_timer.timeout.connect(self._refresh)
 
-    def show_version(self, version: SubmissionRow | None) -> None:
-        """Show the receipt for `version`, or clear the box if it is None."""
+    def show_version(self, version: SubmissionRow | None, *, is_graded: bool = False) -> None:
+        """Show the receipt for `version`, or clear the box if it is None. Once graded, it is one line."""
         if version is None or self._version is None or version.submission != self._version.submission:
             self._show(None)
             self.error_banner.set_message("")
         self._version = version
+        self._is_graded = is_graded
+        self._update_line()
         self._refresh()
+
+    def _open(self) -> None:
+        self._is_opened = True
+        if self.card is not None:
+            self.card.show()  # first, so that it gets the focus from the line's button
+        self._update_line()
+
+    def _update_line(self) -> None:
+        if self.card is None:
+            self._line.hide()
+            return
+        receipt = self.card.receipt
+        has_notice = bool(self.card.archive_year) or not receipt.stored_on
+        is_brief = self._is_graded and not self._is_opened and not has_notice
+        state = _("Collected") if receipt.version.is_collected else _("Submitted")
+        time = format_datetime(receipt.version.timestamp, self._context.zone, now_ms())
+        self._summary.setText("  ·  ".join((state, time, receipt.short_code)))
+        self.card.setHidden(is_brief)
+        self._line.setVisible(is_brief)
 
     def _refresh(self) -> None:
         self._poll_timer.stop()
@@ -94,6 +121,7 @@ class ReceiptBox(QWidget):
             same = before is not None and before.receipt.short_code == card.receipt.short_code
             card.set_expanded(same and before.is_expanded)
             self._card_layout.addWidget(card)
+        self._update_line()
 
 
 class ReceiptCard(Card):

@@ -207,7 +207,9 @@ class SubmitPanel(Card):
     def _show_status(self) -> None:
         if (details := self._details) is None or self._saving or self._pending_item is not None:
             return
-        self.receipt.show_version(details.current_version)
+        self.receipt.show_version(
+            details.current_version, is_graded=details.current_version == details.graded_version
+        )
         self.receipt.setVisible(details.current_version is not None)
         is_open = details.deadline.accepts_submissions
         if not self._editor.isHidden():

@@ -69,6 +69,7 @@ class FilesPage(Page):
         self.chooser = FileChooser("reader.files")
         self.chooser.setMinimumContentsLength(30)
         self.chooser.chosen.connect(lambda file: self.tasks.start(self._show(file), key="open"))
+        self.file.photo_reached.connect(lambda photo: self.chooser.select(photo.file.name))
         self._save_all = button(
             _("Save all &files ..."), "reader.save_all", icon_name="download", on_click=self._save_files
         )
@@ -116,9 +117,7 @@ class FilesPage(Page):
 
     async def _show(self, file: FileEntry) -> None:
         assert self._stored is not None
-        data = await self._stored.read(file)
-        preview = await self._stored.read_preview(file)
-        await self.file.show_file(file.name, data, file, container=self._stored, preview=preview)
+        await self.file.show_stored(self._stored, file)
         self.file.focus()
 
     def _save_files(self) -> None:

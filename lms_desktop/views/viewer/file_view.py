@@ -17,6 +17,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.recordings import read_subtitles
+from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.office.conversion import needs_conversion
 from lms_desktop.documents.preview.content import (
     ArchiveListing,
@@ -39,6 +40,8 @@ from lms_desktop.views.viewer.file_actions import Siblings
 from lms_desktop.views.viewer.find_bar import TextFindBar
 from lms_desktop.views.viewer.media_view import MediaView, name_subtitles
 from lms_desktop.views.viewer.pdf_viewer import PROBLEM_MESSAGES, PdfViewer
+from lms_desktop.views.viewer.photo_pages import PhotoPages
+from lms_desktop.views.viewer.prose_view import ProseView
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.viewer.text_view import TextView
 from lms_desktop.views.widgets.common import (
@@ -57,6 +60,7 @@ from lms_desktop.views.widgets.tasks import LatestTask, TaskScope
 
 MAX_EXTRACTED_FILES = 2_000  # per archive, when opening a file in another program
 MIN_FONT_PT = 5.0
+PROSE_SCALE = 1.2
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +77,8 @@ class _OpenFile:
 class FileView(QWidget):
     """Shows one file with a suitable view and toolbar, and lets the user browse into ZIP archives.
 
+    The photos of a submission scroll as one document. The current file is then the photo in view.
+
     Args:
         area: Prefix for the object names of child widgets.
         tasks: The screen's tasks. Loading a file uses the key "open".
@@ -81,6 +87,8 @@ class FileView(QWidget):
     """
 
     file_changed = Signal()
+    photo_added = Signal()
+    photo_reached = Signal(object)  # the `Photo` that scrolling has made the current file
 
     def __init__(
         self,
@@ -94,6 +102,8 @@ class FileView(QWidget):
         self._area = area
         self.format_name: Callable[[str], str] = str
         """Turns a file name into the text that is displayed for it."""
+        self.rename_photo: Callable[[FileEntry], FileEntry] = lambda file: file
+        """Gives the `export_name` of a photo that is reached by scrolling."""
         self.media_tools_slot: QWidget | None = None
         """If set, the widget that holds the tools for video and audio, instead of a row above the player."""
         self.page_sizes: Sequence[tuple[float, float]] = ()
@@ -116,6 +126,10 @@ class FileView(QWidget):
                 text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally
             )
         self.reader = PdfViewer(area, tools=(self._pdf_tools_slot,), external_button=external_button)
+        self.photos = PhotoPages(
+            self.reader, tasks, self.photo_added.emit, lambda name: self.format_name(name)
+        )
+        self.reader.view.page_changed.connect(self._on_page_changed)
         self.view: QWidget = self.reader.view  # receives the keyboard focus
         self._back_button = button("", f"{area}.up", kind="link", icon_name="back", on_click=self.go_up)
         self._back_button.hide()
@@ -139,6 +153,21 @@ class FileView(QWidget):
         """The set that the current file, or its outermost archive, belongs to."""
         container = self._open_files[0].container if self._open_files else None
         return container if isinstance(container, StoredFiles) else None
+
+    def shows(self, path: tuple[str, ...]) -> bool:
+        """Return whether `path` is the current file or one of the photos that scroll with it."""
+        return path == self.path or path[0] in self.photos.shown
+
+    def _on_page_changed(self, page: int) -> None:
+        photo = self.photos.at_page(page)
+        if photo is not None and self.path != (photo.file.name,):
+            export_name = self.rename_photo(photo.file)
+            self._open_files = [_OpenFile(photo.file.name, export_name, photo.data, self.stored_files)]
+            self.photo_reached.emit(photo)
+
+    def _set_open_files(self, files: list[_OpenFile]) -> None:
+        self.photos.clear()
+        self._open_files = files
 
     def add_tool(self, tool: QWidget) -> None:
         """Append a widget to the toolbar for every file type."""
@@ -192,6 +221,14 @@ class FileView(QWidget):
         """
         await self._show([_OpenFile(name, export_name or name, data, container, preview)])
 
+    async def show_stored(self, stored: StoredFiles, file: FileEntry) -> None:
+        """Read and display one file of a set, or scroll to it if it is among the displayed photos."""
+        if stored is self.stored_files and await self.photos.scroll_to(file.name):
+            return
+        data = await stored.read(file)
+        preview = await stored.read_preview(file)
+        await self.show_file(file.name, data, file, container=stored, preview=preview)
+
     def siblings(self) -> Siblings | None:
         """Return the files of the folder or zip archive that the current file belongs to."""
         if (
@@ -244,7 +281,7 @@ class FileView(QWidget):
 
     def close_file(self, message: str = "", detail: str = "") -> None:
         """Unload the file, optionally showing a message and its explanation in its place."""
-        self._open_files = []
+        self._set_open_files([])
         self.reader.close_document()
         if message:
             self.reader.show_placeholder(message, detail)
@@ -296,11 +333,14 @@ class FileView(QWidget):
         if needs_conversion(files[-1].name, files[-1].preview or files[-1].data):
             self.close_file(_("Preparing the preview ..."))
         document, result = await self._load(files[-1])
-        self._open_files = files
+        self._set_open_files(files)
         self.page_sizes = () if result.problem else result.sizes
         if result.content is None:
             self.reader.show_document(document, result)
             self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)
+            file = files[-1]
+            if result.is_image and isinstance(file.container, DecryptedSubmission):
+                self.photos.start(file.container, file.name, file.data)
             return
         source = result.content.source if isinstance(result.content, RichText) else None
         content = source if source and self._shows_source else result.content
@@ -315,7 +355,7 @@ class FileView(QWidget):
         if source is not None:
             text = _("Show page") if self._shows_source else _("Show source")
             tools.layout().addWidget(button(text, f"{self._area}.source", on_click=self._toggle_source))
-        if isinstance(view, TextView | RichTextView):
+        if isinstance(view, TextView | ProseView | RichTextView):
             find = TextFindBar(self._area, view)
             bars.append(find)
             find_button = icon_button(
@@ -336,7 +376,7 @@ class FileView(QWidget):
         subtitles = {}
         if isinstance(file.container, StoredFiles):
             subtitles = await read_subtitles(file.container, file.name)
-        self._open_files = files
+        self._set_open_files(files)
         self.reader.close_document()
         names = map(self.format_name, name_subtitles(file.name, list(subtitles)))
         player = MediaView(self._area, file.data, dict(zip(names, subtitles.values(), strict=True)))
@@ -350,6 +390,8 @@ class FileView(QWidget):
 
     def _create_view(self, content: PreviewContent, document: PreviewDocument) -> QWidget:
         match content:
+            case PlainText(is_prose=True):
+                return ProseView(self._area, content.text)
             case PlainText():
                 return TextView(self._area, content)
             case CsvContent():
@@ -375,7 +417,7 @@ class FileView(QWidget):
     def _add_zoom_controls(self, view: QWidget, tools: QWidget) -> None:
         """Add buttons and shortcuts for the font size, which carries over to the next file."""
         font = view.font()
-        default_pt = font.pointSizeF()
+        default_pt = font.pointSizeF() * (PROSE_SCALE if isinstance(view, ProseView) else 1)
 
         def zoom(step: int) -> None:
             self._font_offset_pt = step and self._font_offset_pt + step
@@ -451,6 +493,9 @@ async def _unpack_all(
 def _summarize(content: PreviewContent) -> str:
     """Describe the content's length and whether it is truncated."""
     match content:
+        case PlainText(is_prose=True):
+            count = len(content.text.split())
+            text = ngettext("{n} word", "{n} words", count).format(n=format_integer(count))
         case PlainText():
             count = content.text.count("\n") + 1
             text = ngettext("{n} line", "{n} lines", count).format(n=format_integer(count))

@@ -107,6 +107,11 @@ class PdfCanvas(QAbstractScrollArea):
         self.page = min(self.page, max(len(self.sizes) - 1, 0))
         self._lay_out()
 
+    def add_pages(self, sizes: Iterable[tuple[float, float]]) -> None:
+        """Show pages that were appended to the document, without scrolling."""
+        self.sizes = [*self.sizes, *(QSizeF(*size) for size in sizes)]
+        self._lay_out()
+
     # Layout and scrolling
 
     def set_zoom(self, zoom: float) -> None:

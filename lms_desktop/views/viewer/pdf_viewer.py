@@ -72,7 +72,9 @@ class PdfViewer(QWidget):
         super().__init__()
         self._document: PreviewDocument | None = None
         self._is_fitted = True
-        self._is_image = False  # images are fitted entirely, documents only in width
+        self._is_image = False
+        self.fits_whole_image = True
+        """Whether an image is fitted entirely. Otherwise it is fitted in width, like a document."""
         self._is_text_mode = False
         self._text_zoom = 1.0
         self._citation = (0, "")
@@ -215,6 +217,15 @@ class PdfViewer(QWidget):
         if self.pages:
             self._after_open(page, quote)
 
+    async def append_image(self, data: bytes) -> bool:
+        """Add an image below the open one, and return whether it could be read."""
+        result = await asyncio.to_thread(self._document.append_image, data)
+        self.view.add_pages(result.sizes[self.pages :])
+        if self._is_fitted:
+            self.fit_width()
+        self._update_controls()
+        return not result.problem
+
     def show_placeholder(self, title: str, detail: str = "", *, offer_external: bool = False) -> None:
         """Show a message in place of the pages, optionally with the button to open the file externally."""
         self.problem.title.setText(title)
@@ -233,8 +244,6 @@ class PdfViewer(QWidget):
         if self.pages:
             self._stack.setCurrentWidget(self.view)
             self._stack.layout().activate()  # settle the width before any page is rendered
-            self._page_count_label.setText(_("of {pages}").format(pages=self.pages))
-            self._page_field.setValidator(IntegerValidator(1, self.pages, self._page_field))
         else:
             title = self._document.name or _("This PDF cannot be displayed")
             self.show_placeholder(
@@ -383,7 +392,7 @@ class PdfViewer(QWidget):
         self._zoom_label.setText(f"{factor * 100:.0f} %")
 
     def fit_width(self) -> None:
-        """Fit the widest page to the viewport, also on later resizes. Images are fitted entirely."""
+        """Fit the widest page to the viewport, also on later resizes. See `fits_whole_image`."""
         self._is_fitted = True
         if self.pages:
             self._set_zoom(self._fitted_zoom(self.view.sizes, is_image=self._is_image))
@@ -391,14 +400,15 @@ class PdfViewer(QWidget):
     def _fitted_zoom(self, sizes: Sequence[QSizeF], *, is_image: bool) -> float:
         pixels_per_point = self.view.screen().logicalDotsPerInch() / 72
         available = self.view.maximumViewportSize() - QSize(2 * PAGE_GAP_PX, 2 * PAGE_GAP_PX)
-        if is_image:
+        if is_image and self.fits_whole_image:
             size = sizes[0] * pixels_per_point
             return min(available.width() / size.width(), available.height() / size.height(), 1.0)
         page_width = max(size.width() for size in sizes[:50])
         available_width = available.width() - self.view.verticalScrollBar().sizeHint().width()
-        return min(
-            max(available_width / (page_width * pixels_per_point), ZOOM_LEVELS[0] / 2), ZOOM_LEVELS[-1]
-        )
+        zoom = available_width / (page_width * pixels_per_point)
+        if is_image:
+            return min(zoom, 1.0)
+        return min(max(zoom, ZOOM_LEVELS[0] / 2), ZOOM_LEVELS[-1])
 
     async def prerender(self, document: PreviewDocument, result: OpenResult) -> None:
         """Render a document's first page, so that a later `show_document` displays it at once."""
@@ -468,7 +478,10 @@ class PdfViewer(QWidget):
         self._previous.setEnabled(ready and self.page > 1)
         self._next.setEnabled(ready and self.page < self.pages)
         self._zoom_label.setText(f"{self.view.zoom * 100:.0f} %" if ready else "")
-        if not ready:
+        if ready:
+            self._page_count_label.setText(_("of {pages}").format(pages=self.pages))
+            self._page_field.setValidator(IntegerValidator(1, self.pages, self._page_field))
+        else:
             self._page_count_label.setText("")
             self._page_field.setText("")
 

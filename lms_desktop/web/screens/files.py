@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from typing import Final, NamedTuple, Self
 from urllib.parse import unquote
 
-from lms_desktop.assessment.annotations import Annotation, AnnotationKind, number_annotations
+from lms_desktop.assessment.annotations import Annotation, AnnotationKind, number_annotations, split_into_runs
 from lms_desktop.client.courses.course import get_material, open_assignment
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.versions import MarkdownPageFiles, get_stored_files
@@ -35,6 +35,7 @@ from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.text.markdown import IMAGE_URL
+from lms_desktop.text.prose import as_prose
 from lms_desktop.text.subtitles import parse_cues
 from lms_desktop.web import rich_text
 from lms_desktop.web.app import App
@@ -340,7 +341,8 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
         return card("", rich_text.render_content(text))
     if kind is FileType.MARKDOWN and not marks:
         return card("", rich_text.render_document(text, files))
-    return _lines(text, marks)
+    prose = as_prose(file.name, text)
+    return _lines(text, marks) if prose is None else render_answer(prose, marks)
 
 
 async def _load_tracks(reader: FileReader, recording: FileEntry) -> dict[str, list[tuple[int, int, str]]]:
@@ -348,6 +350,18 @@ async def _load_tracks(reader: FileReader, recording: FileEntry) -> dict[str, li
         name: [(start, end, escape(text)) for start, end, text in parse_cues(decode_text(data) or "")]
         for name, data in (await read_subtitles(reader, recording.name)).items()
     }
+
+
+def render_answer(text: str, marks: Marks) -> Element:
+    """Show a typed answer, with its marked words and the numbers of their comments."""
+    paragraphs = []
+    for runs in split_into_runs(text, marks):
+        content: list[Content] = []
+        for run in runs:
+            content.append(h(f"mark.{run.colour.name.lower()}", run.text) if run.colour else run.text)
+            content += [h("sup", f"[{number}]") for number, _mark in run.comments]
+        paragraphs.append(h("p.verbatim", content, dir="auto"))
+    return card("", h("div.typed", paragraphs))
 
 
 def _lines(text: str, marks: Marks) -> Element:

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, load_typed_answer
+from lms_desktop.client.submissions.typed_answers import check_answer, load_typed_answer
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
+from lms_desktop.text.prose import ANSWER_FILE_NAME
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (

@@ -1,0 +1,81 @@
+"""The card in which a student reads their graded work, with its annotations."""
+
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.submissions.student_assignment import load_released_annotations
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.annotations.annotated_view import AnnotatedView
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_pages import FileChooser
+from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.widgets.common import Card, add_to_layout, label
+
+VIEWER_HEIGHT = 460  # pixels
+MAX_AUTOMATIC_BYTES = 15_000_000  # A whole class opens its grades at once, often over slow Wi-Fi.
+
+
+class MarkedWorkCard(Card):
+    """Loads in the background, so that the grade never waits for a download."""
+
+    def __init__(self, page: Page) -> None:
+        super().__init__(gap=8)
+        self._page = page
+        self._stored: StoredFiles | None = None
+        self._shown_submission = 0
+        self._chooser = FileChooser("marked.files")
+        self._chooser.chosen.connect(lambda file: page.tasks.start(self._show(file), key="open"))
+        self.file = FileView("marked", page.tasks)
+        self.file.photo_reached.connect(lambda photo: self._chooser.select(photo.file.name))
+        self.annotated = AnnotatedView(
+            self.file, page.tasks, lambda name: self._show(self._chooser.select(name)), list_below=True
+        )
+        self.annotated.setFixedHeight(VIEWER_HEIGHT)
+        actions = FileActions(page, page.context, page.tasks)
+        exports = self.annotated.export_entries(actions)
+        self.file.add_overflow_menu(
+            actions.menu(
+                "marked.file", lambda: self.file.export_name, self.file.data, _("More tools"), exports
+            )
+        )
+        add_to_layout(self.body, (label(_("Your work"), "section"), self._chooser, self.annotated))
+
+    def show_version(self, version: SubmissionRow) -> None:
+        """Show a submission. If it is already shown, reload only its annotations."""
+        self._page.tasks.start(self._load(version), key="marked", on_error=self._show_error)
+
+    async def _load(self, version: SubmissionRow) -> None:
+        session = self._page.session
+        is_new = version.submission != self._shown_submission
+        if is_new:
+            self._shown_submission = 0
+            self.file.close_file(_("Loading ..."))
+        released = await load_released_annotations(
+            session, course=version.course, assignment=version.assignment
+        )
+        annotations = [annotation for annotation in released if annotation.submission == version.submission]
+        self.annotated.set_annotations(annotations)
+        self.annotated.list.setVisible(bool(annotations))
+        if not is_new:
+            return
+        self._stored = await open_own_submission(session, version=version)
+        self._chooser.show_files(self._stored.files)
+        first = self._chooser.currentData()
+        if first.size > MAX_AUTOMATIC_BYTES:
+            self.file.close_file(_("This file is large"), _("Open it from your submission history."))
+        else:
+            await self._show(first)
+        self._shown_submission = version.submission
+
+    async def _show(self, file: FileEntry) -> None:
+        if self._stored is not None:
+            await self.file.show_stored(self._stored, file)
+
+    def _show_error(self, error: Exception) -> bool:
+        if not isinstance(error, UserFacingError):
+            return False
+        self._shown_submission = 0
+        self.file.close_file(_("Could not open the submission"), str(error))
+        return True
