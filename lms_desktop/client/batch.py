@@ -1,10 +1,12 @@
 """Submit several commands, then wait for all of them to commit."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from typing import TypeVar
 
-from lms_desktop.client.errors import SchoolOfflineError
+from lms_desktop.client.errors import ClientError, NodeUnreachableError, SchoolOfflineError, SignedOutError
 from lms_desktop.client.link import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
@@ -14,6 +16,9 @@ from lms_desktop.school.schema import Command
 SETTLE_TIMEOUT_S = 300.0
 """How long one step of an import or copy may take to commit, including the replication of its files."""
 _GRACE_S = 0.5  # time to collect outcomes that are already known after the deadline
+ROWS_PER_BATCH = 100
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +55,54 @@ class BatchResult:
         for result in self.sent:
             if result.item.state is ItemState.REJECTED:
                 raise rejection_error(result.item, result.item.label)
+
+
+class RowErrors(dict[int, str]):
+    """The reason why each row of a bulk edit was not saved, by the ID of its student."""
+
+    @contextmanager
+    def catch(self, *students: int) -> Iterator[None]:
+        """Record an error for these students. One that would also stop every other row is raised."""
+        try:
+            yield
+        except (NodeUnreachableError, SignedOutError):
+            raise
+        except ClientError as error:
+            for student in students:
+                self.setdefault(student, f"{error.message} {error.hint}".strip())
+
+
+async def save_in_batches(
+    rows: Mapping[int, T],
+    save: Callable[[Mapping[int, T], RowErrors], Awaitable[None]],
+    on_progress: Callable[[int], None],
+) -> RowErrors:
+    """Call `save` for each `ROWS_PER_BATCH` rows, and `on_progress` with the number that are finished.
+
+    If it is cancelled, the batches that were already sent stay saved.
+    """
+    errors = RowErrors()
+    items = list(rows.items())
+    for start in range(0, len(items), ROWS_PER_BATCH):
+        batch = dict(items[start : start + ROWS_PER_BATCH])
+        with errors.catch(*batch):
+            await save(batch, errors)
+        on_progress(start + len(batch))
+    return errors
+
+
+async def send_rows(
+    session: Session, writes: Mapping[int, BatchWrite], errors: RowErrors
+) -> dict[int, WriteResult]:
+    """Send one command per student. Add the rejected ones to `errors`, and return the others."""
+    batch = await send_all(session, list(writes.values()))
+    results = {}
+    for student, sent in zip(writes, batch.sent, strict=True):
+        with errors.catch(student):
+            if sent.item.state is ItemState.REJECTED:
+                raise rejection_error(sent.item, sent.item.label)
+            results[student] = sent
+    return results
 
 
 async def send_all(session: Session, writes: Sequence[BatchWrite]) -> BatchResult:

@@ -12,12 +12,13 @@ import asyncio
 import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby
 from typing import Generic, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.batch import BatchWrite, RowErrors, send_all, send_rows
 from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
@@ -177,6 +178,39 @@ async def save_student_records(
     batch = await send_all(session, writes)
     batch.raise_if_rejected()
     return not batch.pending_count
+
+
+async def save_student_edits(
+    session: Session,
+    contents: Mapping[int, RecordContent],
+    errors: RowErrors,
+    *,
+    course: int,
+    slot: int,
+    replaces: Mapping[int, int | None],
+) -> None:
+    """Save a staff member's edits of one record per student in a batch, and add the failures to `errors`.
+
+    The records belong to no assignment and have no blobs. See `save_record` for `replaces`.
+    """
+    for kind in set(map(type, contents.values())):
+        await _require_known_format(session, kind, RecordAddress(course, 0, 0, slot), list(contents))
+    staff = await session.decryptor.staff_recipients(course, list(contents))
+    edited_at = await session.edit_time()
+
+    def build(encrypt: Callable[[CommandRef], RecordSave], command_id: CommandRef) -> RecordSave:
+        return replace(encrypt(command_id), edited_at=edited_at)
+
+    writes = {}
+    for student, content in contents.items():
+        address = RecordAddress(course, 0, student, slot)
+        label = record_label(content.TYPE)
+        with errors.catch(student):
+            encrypt = await prepare_save(
+                session, content, address, replaces.get(student), release=False, staff=staff[student]
+            )
+            writes[student] = BatchWrite(partial(build, encrypt), label, label)
+    await send_rows(session, writes, errors)
 
 
 async def _require_known_format(

@@ -32,6 +32,7 @@ NAMES = (
     "exam",
     "failover",
     "gateway",
+    "grade_import",
     "gradebook",
     "indexing",
     "languages",

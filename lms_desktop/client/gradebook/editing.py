@@ -3,28 +3,34 @@
 import csv
 import io
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.numbers import plain_digits
+from lms_desktop.client.batch import RowErrors, save_in_batches
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.gradebook.settings import fold_scale_label
-from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
-from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER
+from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
-from lms_desktop.client.records import load_records, release_records, save_record, version_to_replace
+from lms_desktop.client.records import (
+    load_records,
+    release_records,
+    save_student_edits,
+    version_to_replace,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
@@ -33,6 +39,7 @@ from lms_desktop.school.gradebook.gradebook import list_manual_grades, manual_gr
 from lms_desktop.school.grading.grades import list_grades_by_id
 
 MAX_PASTED_CELLS = 20_000
+MAX_CONCURRENT_EXEMPTIONS = 32
 
 
 class CellEdit(NamedTuple):
@@ -187,47 +194,64 @@ async def save_edits(
     failed: list[CellEdit] = []
     done = 0
 
-    async def save(rows: dict[int, GradingRow], edit: CellEdit) -> None:
-        nonlocal done
-        try:
-            if edit.item.assignment is None:
-                await _save_manual_grade(session, course, edit)
-            else:
-                await _save_assignment_grade(session, rows.get(edit.student), edit)
-        except (NodeUnreachableError, SignedOutError):
-            raise
-        except ClientError as error:
-            failed.append(edit._replace(error=f"{error.message} {error.hint}".strip()))
-        done += 1
-        on_progress(done)
+    def report(done_in_column: int) -> None:
+        on_progress(done + done_in_column)
 
     for item in {edit.item.id: edit.item for edit in edits}.values():
-        column = [edit for edit in edits if edit.item.id == item.id]
-        rows = {}
-        if item.assignment is not None:
-            students = {edit.student for edit in column}
-            grading_list = await load_grading_list(
-                session, assignment=item.assignment.assignment, students=students, former=students
+        column = {edit.student: edit for edit in edits if edit.item.id == item.id}
+        if item.assignment is None:
+            errors = await save_in_batches(
+                column, partial(_save_manual_grades, session, course, item), report
             )
-            rows = {row.student: row for row in grading_list.rows}
-        await run_concurrently(column, partial(save, rows), limit=MAX_CONCURRENT_WRITES)
+        else:
+            errors = await _save_assignment_grades(session, item.assignment.assignment, column, report)
+        failed += [
+            edit._replace(error=errors[student]) for student, edit in column.items() if student in errors
+        ]
+        done += len(column)
     return failed
 
 
-async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> None:
-    rows = await session.query(list_manual_grades, course, (edit.student,))
-    current = {row.slot: row for row in rows}.get(edit.item.id)
-    if current is not None and current.item != edit.before.record and current.author != session.person.number:
-        raise _changed_by(current.author_name)
-    kind = manual_grade_type(edit.item.id)
-    content = kind(edit.mark.points, edit.mark.exempt, edit.item.scale)
-    replaces = version_to_replace(current) if current else None
-    await save_record(
-        session, content, course=course, student=edit.student, slot=edit.item.id, replaces=replaces
+async def _save_manual_grades(
+    session: Session, course: int, item: GradeItem, edits: Mapping[int, CellEdit], errors: RowErrors
+) -> None:
+    rows = await session.query(list_manual_grades, course, tuple(edits))
+    current = {row.student: row for row in rows if row.slot == item.id}
+    kind = manual_grade_type(item.id)
+    contents = {}
+    for student, edit in edits.items():
+        row = current.get(student)
+        with errors.catch(student):
+            if row is not None and row.item != edit.before.record and row.author != session.person.number:
+                raise _changed_by(row.author_name)
+            contents[student] = kind(edit.mark.points, edit.mark.exempt, edit.item.scale)
+    replaces = {student: version_to_replace(row) for student, row in current.items()}
+    await save_student_edits(session, contents, errors, course=course, slot=item.id, replaces=replaces)
+
+
+async def _save_assignment_grades(
+    session: Session, assignment: int, edits: Mapping[int, CellEdit], on_progress: Callable[[int], None]
+) -> RowErrors:
+    grading_list = await load_grading_list(session, assignment=assignment, students=edits, former=edits)
+    rows = {row.student: row for row in grading_list.rows}
+    errors = RowErrors()
+    grades = []
+
+    async def prepare(edit: CellEdit) -> None:
+        with errors.catch(edit.student):
+            grade = await _prepare_grade(session, rows.get(edit.student), edit)
+            if grade is not None:
+                grades.append(grade)
+
+    await run_concurrently(edits.values(), prepare, limit=MAX_CONCURRENT_EXEMPTIONS)
+    errors.update(
+        await save_grade_drafts(session, assignment=assignment, grades=grades, on_progress=on_progress)
     )
+    return errors
 
 
-async def _save_assignment_grade(session: Session, row: GradingRow | None, edit: CellEdit) -> None:
+async def _prepare_grade(session: Session, row: GradingRow | None, edit: CellEdit) -> EnteredGrade | None:
+    """Grant or remove an exemption as the edit requires, and return the grade that is left to save."""
     if row is None:
         raise InvalidInputError(_("This student is no longer in the course."))
     if row.other_grader_row is not None and row.grade != edit.before.record:
@@ -243,24 +267,18 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
         if batch.rejected:
             raise InvalidInputError(batch.rejected[0][1])
         if edit.mark.points is None:
-            return
-    if not edit.mark.exempt:
-        grade = row.latest_grade or GradeContent()
-        is_cleared = edit.mark.points is None and grade.points is not None
-        if is_cleared and rescore_grade(replace(grade, points=None), row.points).points == grade.points:
-            raise InvalidInputError(
-                _("These points come from a rubric or quiz."),
-                hint=_("Type other points, or EX to exempt the student."),
-            )
-        row = await _with_edited_version(session, row, edit)
-        await save_grade_draft(
-            session,
-            assignment=row.assignment,
-            row=row,
-            points=edit.mark.points and (row.scale / edit.item.scale).apply(edit.mark.points),
-            feedback=grade.feedback,
-            returned=grade.returned,
+            return None
+    if edit.mark.exempt:
+        return None
+    grade = row.latest_grade or GradeContent()
+    is_cleared = edit.mark.points is None and grade.points is not None
+    if is_cleared and rescore_grade(replace(grade, points=None), row.points).points == grade.points:
+        raise InvalidInputError(
+            _("These points come from a rubric or quiz."),
+            hint=_("Type other points, or EX to exempt the student."),
         )
+    points = edit.mark.points and (row.scale / edit.item.scale).apply(edit.mark.points)
+    return EnteredGrade.of_points(await _with_edited_version(session, row, edit), points)
 
 
 async def _with_edited_version(session: Session, row: GradingRow, edit: CellEdit) -> GradingRow:

@@ -19,19 +19,17 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, NodeUnreachableError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.school.submissions.work_status import WorkState
 
 EXEMPT_MARKER = "EX"
@@ -50,7 +48,6 @@ GRADE_HEADINGS = (
     "grade_id",
 )
 _GRADE_ID_PREFIX = "grade-"
-MAX_CONCURRENT_WRITES = 32
 MAX_BYTES = 8_000_000
 MAX_LINES = 10_000
 
@@ -204,15 +201,14 @@ def _match_students(line: dict[str, str], people: PersonMatcher[GradingRow]) -> 
 
 
 async def import_grades(
-    session: Session, *, preview: GradeImportPlan, on_progress: Callable[[int, int], None] | None = None
+    session: Session, *, preview: GradeImportPlan, on_progress: Callable[[int], None] = lambda done: None
 ) -> tuple[tuple[str, str], ...]:
     """Save the previewed changes as draft grades.
 
-    Writes run concurrently, because without a quorum each one waits for its timeout. A grade that a colleague
-    has written since the preview is not replaced.
+    A grade that a colleague has written since the preview is not replaced.
 
     Args:
-        on_progress: Called with the numbers of finished and total rows.
+        on_progress: Called with the number of finished rows.
 
     Returns:
         The (student name, reason) of each grade that was rejected or lost a conflict.
@@ -220,41 +216,15 @@ async def import_grades(
     Raises:
         NodeUnreachableError: The local node is not responding.
     """
-    assignment = preview.assignment
-    failed: list[tuple[str, str]] = []
-    committed: dict[int, str] = {}
-    done = 0
-
-    async def write(line: ImportLine) -> None:
-        nonlocal done
-        assert line.student is not None
-        points = line.after.points
-        feedback = line.after.feedback
-        returned = line.after.returned
-        try:
-            sent = await save_grade_draft(
-                session,
-                assignment=assignment,
-                row=line.student,
-                points=points,
-                feedback=feedback,
-                returned=returned,
-            )
-        except NodeUnreachableError:
-            raise
-        except ClientError as error:
-            failed.append((line.name, str(error)))
-        else:
-            if sent is not None and not sent.is_pending:
-                committed[sent.record_id] = line.name
-        done += 1
-        if on_progress is not None:
-            on_progress(done, len(preview.changes))
-
-    await run_concurrently(preview.changes, write, limit=MAX_CONCURRENT_WRITES)
-    current_grades = {row.grade for row in await session.query(list_assignment_grades, assignment)}
-    reason = _("Someone else has just graded this student. Select the student to choose which grade to keep.")
-    return (*failed, *((name, reason) for grade, name in committed.items() if grade not in current_grades))
+    grades = [
+        EnteredGrade.of_points(line.student, line.after.points, line.after.feedback)
+        for line in preview.changes
+        if line.student is not None
+    ]
+    errors = await save_grade_drafts(
+        session, assignment=preview.assignment, grades=grades, on_progress=on_progress
+    )
+    return tuple((row.name, errors[row.student]) for row, _content in grades if row.student in errors)
 
 
 def _validate_row(

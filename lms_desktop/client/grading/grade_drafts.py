@@ -2,18 +2,20 @@
 
 Start at `save_grade_draft`. Each draft names the grade that it replaces. If two graders replace the same
 grade, the ledger keeps both drafts until someone calls `resolve_grade_conflict`. A grader's own edits do
-not conflict with each other: the last one wins.
+not conflict with each other: the last one wins. Imports, pastes and zeros use `save_grade_drafts`.
 """
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import RubricAssessment
-from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.batch import BatchWrite, RowErrors, save_in_batches, send_all, send_rows
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GRADE, FeedbackFiles, GradeContent, Recipient, encrypt_item
 from lms_desktop.client.errors import InvalidInputError
@@ -34,7 +36,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
-from lms_desktop.school.grading.grades import GradeDraft, list_grade_history
+from lms_desktop.school.grading.grades import GradeDraft, GradeRow, list_assignment_grades, list_grade_history
 
 
 class GradeLocks(defaultdict[tuple[int, int], asyncio.Lock]):
@@ -87,14 +89,127 @@ async def _save_if_changed(
     async with lock_grade(session, assignment, row) as autosaved:
         replaces = await find_grade_to_replace(session, assignment, row)
         content = await merge_stored_scores(session, row, content)
-        is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
-        is_other_work = row.choice_for(content) != row.saved_choice or row.is_script_changed_since_grading
-        if not is_same or is_other_work or row.decryption_error:
+        if _is_change(row, content, replaces):
             return await send_draft(session, row, content, replaces, autosaved)
-        autosaved = await load_grade_form(session, assignment=assignment, student=row.student)
-        if autosaved is not None and autosaved.content.at_scale(row.scale) == content:
-            await discard_grade_form(session, assignment=assignment, student=row.student)
+        await _discard_equal_form(session, row, content)
         return None
+
+
+def _is_change(row: GradingRow, content: GradeContent, replaces: int | None) -> bool:
+    is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
+    is_other_work = row.choice_for(content) != row.saved_choice or row.is_script_changed_since_grading
+    return not is_same or is_other_work or bool(row.decryption_error)
+
+
+async def _discard_equal_form(session: Session, row: GradingRow, content: GradeContent) -> None:
+    autosaved = await load_grade_form(session, assignment=row.assignment, student=row.student)
+    if autosaved is not None and autosaved.content.at_scale(row.scale) == content:
+        await discard_grade_form(session, assignment=row.assignment, student=row.student)
+
+
+class EnteredGrade(NamedTuple):
+    """A grade that a grader entered, and the student's row as the grader saw it."""
+
+    row: GradingRow
+    content: GradeContent
+
+    @classmethod
+    def of_points(cls, row: GradingRow, points: int | None, feedback: str = "") -> "EnteredGrade":
+        """Change the points (in hundredths) and any `feedback` that is given. Keep the rest of the grade."""
+        grade = row.latest_grade or GradeContent()
+        return cls(row, GradeContent(points, feedback or grade.feedback, grade.returned))
+
+
+async def save_grade_drafts(
+    session: Session,
+    *,
+    assignment: int,
+    grades: Sequence[EnteredGrade],
+    on_progress: Callable[[int], None] = lambda done: None,
+) -> RowErrors:
+    """Save at most one grade per student, like `save_grade_content` but with few requests.
+
+    Without a quorum, the drafts wait in the outbox and count as saved.
+
+    Returns:
+        The grades that were invalid, were rejected or lost a conflict. They do not stop the others.
+
+    Raises:
+        NodeUnreachableError: The local node is not responding.
+    """
+    by_student = {grade.row.student: grade for grade in grades}
+    errors = await save_in_batches(by_student, partial(_save_batch, session, assignment), on_progress)
+    await copy_grades_to_partners(session, assignment, confirmed_partners(grade.row for grade in grades))
+    return errors
+
+
+async def _save_batch(
+    session: Session, assignment: int, grades: Mapping[int, EnteredGrade], errors: RowErrors
+) -> None:
+    async with _lock_grades(session, assignment, grades) as autosaves:
+        record = await get_assignment(session, assignment)
+        staff = await session.decryptor.staff_recipients(record.course, list(grades))
+        current = await _load_current_grades(session, assignment, grades)
+        edited_at = await session.edit_time()
+        contents = {}
+        writes = {}
+        for student, (row, entered) in grades.items():
+            with errors.catch(student):
+                replaces = _grade_to_replace(session, row, current.get(student))
+                content = await merge_stored_scores(session, row, entered)
+                if _is_change(row, content, replaces):
+                    await _check_draft(session, record, row, content)
+                    contents[student] = content
+                    writes[student] = _draft_write(row, content, replaces, staff[student], None, edited_at)
+                elif student in autosaves:
+                    await _discard_equal_form(session, row, content)
+        results = await send_rows(session, writes, errors)
+        current = await _load_current_grades(session, assignment, results)
+        for student, sent in results.items():
+            await _record_batched_grade(session, grades[student].row, contents[student], sent, autosaves)
+            if (
+                student in current
+                and current[student].author != session.person.number
+                and not sent.is_pending
+            ):
+                errors[student] = _(
+                    "Someone else has just graded this student. Select the student to choose which grade to "
+                    "keep."
+                )
+
+
+async def _load_current_grades(
+    session: Session, assignment: int, students: Iterable[int]
+) -> dict[int, GradeRow]:
+    oldest_first = await session.query(list_assignment_grades, assignment, tuple(students))
+    return {grade.student: grade for grade in oldest_first}
+
+
+@asynccontextmanager
+async def _lock_grades(
+    session: Session, assignment: int, students: Collection[int]
+) -> AsyncIterator[dict[int, SavedGradeForm | None]]:
+    """Take several locks of `lock_grade`, and yield the autosaves of the students who have one."""
+    async with AsyncExitStack() as locks:
+        for student in sorted(students):
+            await locks.enter_async_context(session.feature_state(GradeLocks)[assignment, student])
+        yield {
+            student: await load_grade_form(session, assignment=assignment, student=student)
+            for student in await find_grade_forms(session, assignment, students)
+        }
+
+
+async def _record_batched_grade(
+    session: Session,
+    row: GradingRow,
+    content: GradeContent,
+    sent: WriteResult,
+    autosaves: Mapping[int, SavedGradeForm | None],
+) -> None:
+    """Like `record_sent_grade`, but read the disk only if there is an autosave to write or delete."""
+    session.last_writes[GRADE, row.assignment, row.student] = sent.record_id
+    if sent.is_pending or row.student in autosaves:
+        await record_sent_grade(session, row.assignment, row, content, sent, autosaves.get(row.student))
 
 
 async def update_grade_drafts(
@@ -103,7 +218,7 @@ async def update_grade_drafts(
     students: Collection[int],
     update: Callable[[GradingRow], GradeContent | None],
 ) -> bool:
-    """Save many students' drafts in one batch. Raises the same errors as `save_grade_draft`.
+    """Save drafts that the app calculates, such as quiz scores. Raises like `save_grade_draft`.
 
     Args:
         update: Returns the new grade, or None to keep the old one. It gets a freshly loaded row, because a
@@ -113,13 +228,7 @@ async def update_grade_drafts(
         True if every draft has committed, or False if some are still waiting in the outbox.
     """
     assignment = grading_list.row.assignment
-    async with AsyncExitStack() as locks:
-        for student in sorted(students):
-            await locks.enter_async_context(session.feature_state(GradeLocks)[assignment, student])
-        local_drafts = {
-            student: await load_grade_form(session, assignment=assignment, student=student)
-            for student in await find_grade_forms(session, assignment, students)
-        }
+    async with _lock_grades(session, assignment, students) as autosaves:
         grading_list = await load_grading_list(
             session, assignment=assignment, previous=grading_list, students=students, former=students
         )
@@ -127,20 +236,13 @@ async def update_grade_drafts(
         changed = [(row, content) for row in grading_list.rows if (content := update(row))]
         writes = []
         for row, content in changed:
-            _check_grade(grading_list.row, row, content)
-            if row.decryption_error:
-                await session.decryptor.require_current_app()
+            await _check_draft(session, grading_list.row, row, content)
             graded = _with_graded_script(row) if _needs_script_check(row, content) else row
             writes.append(_draft_write(graded, content, row.grade, staff[row.student]))
         batch = await send_all(session, writes)
         for (row, content), sent in zip(changed, batch.sent, strict=True):
-            if sent.item.state is ItemState.REJECTED:
-                continue
-            session.last_writes[GRADE, assignment, row.student] = sent.record_id
-            if sent.is_pending or row.student in local_drafts:
-                await record_sent_grade(
-                    session, assignment, row, content, sent, local_drafts.get(row.student)
-                )
+            if sent.item.state is not ItemState.REJECTED:
+                await _record_batched_grade(session, row, content, sent, autosaves)
     batch.raise_if_rejected()
     await copy_grades_to_partners(session, assignment, confirmed_partners(grading_list.rows))
     return not batch.pending_count
@@ -342,13 +444,15 @@ async def validate_grade(
 ) -> tuple[int, Recipient]:
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
-    _check_grade(record, row, content)
-    if row.decryption_error:
-        await session.decryptor.require_current_app()
+    await _check_draft(session, record, row, content)
     return record.course, await session.decryptor.staff_recipient(record.course, row.student)
 
 
-def _check_grade(record: AssignmentRow, row: GradingRow, content: GradeContent) -> None:
+async def _check_draft(
+    session: Session, record: AssignmentRow, row: GradingRow, content: GradeContent
+) -> None:
+    if row.decryption_error:
+        await session.decryptor.require_current_app()
     points = replace(content, scale=row.scale).at_scale(record.content.scale).points
     check_points(points, record.content.points)
     if record.content.grading is GradingType.COMPLETION and points not in (None, 0, record.content.points):
@@ -373,6 +477,10 @@ async def find_grade_to_replace(session: Session, assignment: int, row: GradingR
     """
     history = await session.query(list_grade_history, assignment, row.student)
     current = next((grade for grade in history if not grade.conflicting), None)
+    return _grade_to_replace(session, row, current)
+
+
+def _grade_to_replace(session: Session, row: GradingRow, current: GradeRow | None) -> int | None:
     if current is not None and current.author == session.person.number:
         return current.grade
     return row.grade

@@ -31,7 +31,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
-from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quotas import add_declared_bytes, is_charged_sql, require_quota
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import is_conflicting_edit
@@ -472,9 +472,11 @@ _CURRENT_GRADES_JOIN = (
 
 
 @query
-def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
+def list_assignment_grades(db: Database, assignment: int, students: IdFilter = None) -> list[GradeRow]:
     """Return each student's latest saved and latest released grade for an assignment."""
-    where = "WHERE g.assignment = ? ORDER BY g.student, g.position"
+    where = (
+        f"WHERE g.assignment = ? AND {id_filter_sql('g.student', students)} ORDER BY g.student, g.position"
+    )
     return fetch_rows(GradeRow, db.execute(_GRADES + _CURRENT_GRADES_JOIN + where, (assignment,)))
 
 

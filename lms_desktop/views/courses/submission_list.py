@@ -20,7 +20,7 @@ from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.client.submissions.status_labels import state_badge
@@ -586,13 +586,15 @@ class SubmissionListPage(StudentListPage):
         ]
         if not rows:
             raise InvalidInputError(_("Select absent students who have no grade first."))
-        for row in rows:
-            feedback = row.saved_grade.feedback if row.saved_grade else ""
-            await save_grade_draft(
-                self.session, assignment=row.assignment, row=row, points=0, feedback=feedback
-            )
-        text = ngettext("{n} draft grade saved", "{n} draft grades saved", len(rows))
-        self.messages.success(text.format(n=len(rows)), hint=_("Students see grades when you release them."))
+        zeros = [EnteredGrade.of_points(row, 0) for row in rows]
+        errors = await save_grade_drafts(self.session, assignment=rows[0].assignment, grades=zeros)
+        count = len(rows) - len(errors)
+        text = ngettext("{n} draft grade saved", "{n} draft grades saved", count).format(n=count)
+        if errors:
+            reasons = [f"{row.name}: {errors[row.student]}" for row in rows if row.student in errors]
+            self.messages.warning(text, hint="\n".join(reasons))
+        else:
+            self.messages.success(text, hint=_("Students see grades when you release them."))
 
     async def write_csv(self, path: Path) -> Path:
         assert self.submission_list is not None

@@ -79,9 +79,10 @@ class GradeImportDialog(Dialog):
     async def _import(self) -> None:
         if self._preview is None:
             return
+        self.bar.setMaximum(len(self._preview.changes))
         self.bar.show()
         failed = await api.import_grades(
-            self._context.session, preview=self._preview, on_progress=self._on_progress
+            self._context.session, preview=self._preview, on_progress=self.bar.setValue
         )
         count = len(self._preview.changes) - len(failed)
         text = ngettext("{n} grade imported", "{n} grades imported", count).format(n=count)
@@ -89,10 +90,6 @@ class GradeImportDialog(Dialog):
             self.messages.warning(text, hint="\n".join(f"{name}: {reason}" for name, reason in failed))
         else:
             await notify_done(self._context.session, self.messages, text)
-
-    def _on_progress(self, done: int, total: int) -> None:
-        self.bar.setRange(0, total)
-        self.bar.setValue(done)
 
 
 def _points_change(line: ImportLine) -> str:
