@@ -248,8 +248,8 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
 
 def _number_columns(table: RosterTable) -> RosterTable:
     """Return a table in which every row is a person, and the headings are "1", "2" and so on."""
-    table = table.with_headings(False)
-    return replace(table, headings=tuple(str(index + 1) for index in range(len(table.headings))))
+    numbers = [str(index + 1) for index in range(len(table.with_headings().headings))]
+    return replace(table, cells=((0, numbers), *table.cells)).with_headings(0)
 
 
 def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTable:

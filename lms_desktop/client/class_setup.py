@@ -19,10 +19,11 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people import people
 from lms_desktop.client.people.names import clean_name
 from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
-from lms_desktop.client.people.roster.files import RosterTable, is_heading_row
+from lms_desktop.client.people.roster.files import RosterTable, as_roster
 from lms_desktop.client.people.roster.matching import UsernameGenerator
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.tables.reader import read_pasted
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
@@ -51,6 +52,15 @@ class ClassList:
     skipped: list[RosterEntry] = field(default_factory=list)
 
 
+def read_name_table(text: str) -> RosterTable:
+    """Return pasted lines as a table. Raises like `read_names`."""
+    sheet = read_pasted("\n".join(text.splitlines()))
+    if len(sheet.cells) > MAX_NAMES:
+        message = _("There are more than {n} names. For a whole school, import a roster under People.")
+        raise InvalidInputError(message.format(n=MAX_NAMES))
+    return as_roster(sheet)
+
+
 def read_names(text: str) -> list[RosterEntry]:
     """Return an entry for each non-blank line, without its numbering. A repeated name has a `problem`.
 
@@ -59,36 +69,34 @@ def read_names(text: str) -> list[RosterEntry]:
     Raises:
         InvalidInputError: There are more than `MAX_NAMES` names.
     """
-    lines = {number: line for number, line in enumerate(text.splitlines(), start=1) if line.strip()}
-    if len(lines) > MAX_NAMES:
-        message = _("There are more than {n} names. For a whole school, import a roster under People.")
-        raise InvalidInputError(message.format(n=MAX_NAMES))
-    first_row = next(iter(lines.values()), "").split("\t")
-    has_headings = is_heading_row(first_row, ())
-    columns = _find_name_columns(first_row) if has_headings and len(first_row) > 1 else ()
-    names = {number: _read_name_cells(line, columns) for number, line in lines.items()}
+    table = read_name_table(text)
+    columns = find_name_columns(table.headings) if len(table.headings) > 1 else ()
+    names = {number: _read_name_cells(cells, columns) for number, cells in table.cells}
     rows = [(number, [" ".join(cells).rstrip(",; ")]) for number, cells in names.items()]
-    entries = read_entries(RosterTable("", ("",), tuple(rows)), {RosterField.NAME: (0,)})
+    entries = read_entries(RosterTable("", tuple(rows)), {RosterField.NAME: (0,)})
     for entry in entries:
         cells = names[entry.line]
-        if entry is entries[0] and has_headings:
+        if entry.line in table.heading_lines or entry.line in table.left_out:
             entry.problem = _("this is a heading")
+        elif entry.line < min(table.heading_lines, default=0):
+            entry.problem = _("it is above the headings")
         elif not columns and _has_other_columns(cells):
-            entry.problem = _("copy only the column of names, or include the headings")
+            entry.problem = _("choose the column of names under Change columns")
         elif ("," in entry.name and "".join(cells).count(",") > 1) or _NEXT_NAME.search(entry.name):
             entry.problem = _("put each name on its own line")
     return entries
 
 
-def _find_name_columns(headings: Sequence[str]) -> tuple[int, ...]:
+def find_name_columns(headings: Sequence[str]) -> tuple[int, ...]:
+    """Return the columns whose headings say that they hold a name, given names first."""
     mapping = suggest_mapping(headings)
     parts = mapping.get(RosterField.FIRST_NAME, ()) + mapping.get(RosterField.LAST_NAME, ())
     return mapping.get(RosterField.NAME, parts)
 
 
-def _read_name_cells(line: str, columns: Sequence[int]) -> list[str]:
+def _read_name_cells(row: Sequence[str], columns: Sequence[int]) -> list[str]:
     """Return the non-blank cells in `columns`, or else all of them, without numbering or enclosing quotes."""
-    cells = [clean_name(cell) for cell in line.split("\t")]
+    cells = [clean_name(cell) for cell in row]
     if columns and len(cells) > 1:
         cells = [cells[index] for index in columns if index < len(cells)]
     unnumbered = _LIST_MARKER.sub("", "\t".join(cells))

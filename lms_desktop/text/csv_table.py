@@ -68,7 +68,12 @@ def read_rows(data: bytes, max_bytes: int = MAX_BYTES) -> Iterator[tuple[int, li
     Raises:
         CsvFormatError: The file is too large, wrongly encoded or malformed.
     """
-    reader = csv_reader(_decode(data, max_bytes), has_header=True)
+    for line, cells in number_rows(csv_reader(decode_csv(data, max_bytes), has_header=True)):
+        yield line, [" ".join(cell.split()) for cell in cells]
+
+
+def number_rows(reader: Any) -> Iterator[tuple[int, list[str]]]:
+    """Like `read_rows`, but take the rows from a `csv_reader` and leave their cells as they are."""
     start_line = 1
     while True:
         try:
@@ -81,13 +86,13 @@ def read_rows(data: bytes, max_bytes: int = MAX_BYTES) -> Iterator[tuple[int, li
                     line=start_line, error=error
                 )
             ) from error
-        cells = [" ".join(cell.split()) for cell in row]
-        if any(cells):
-            yield start_line, cells
+        if any(map(str.strip, row)):
+            yield start_line, row
         start_line = reader.line_num + 1
 
 
-def _decode(data: bytes, max_bytes: int) -> str:
+def decode_csv(data: bytes, max_bytes: int) -> str:
+    """Decode UTF-8 or UTF-16. Raises `CsvEncodingError`, or `CsvFormatError` if the file is too large."""
     if len(data) > max_bytes:
         raise CsvFormatError(
             _("The file is larger than {limit} MB. Choose a smaller CSV file.").format(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
@@ -10,18 +11,35 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.class_setup import ClassList, keep_invitation_codes, preview_class, set_up_class
+from lms_desktop.client.class_setup import (
+    ClassList,
+    find_name_columns,
+    keep_invitation_codes,
+    preview_class,
+    read_name_table,
+    set_up_class,
+)
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.names import clean_name
 from lms_desktop.client.people.people import InvitationResult, NewPerson, filter_never_signed_in
+from lms_desktop.client.tables.sheet import Sheet, join_cells
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.limits import MAX_TITLE_LENGTH
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.people.invitations import show_invitation_result, show_invitations
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import Banner, ScrollPage, button, hbox, label, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import check_box, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.sheet_view import ColumnRole, SheetView
 from lms_desktop.views.widgets.tables import Column, Table
 
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
@@ -29,6 +47,31 @@ LIST_HEIGHT = 230  # pixels
 MAX_PAGE_WIDTH = 1000
 MAX_SKIPPED_SHOWN = 10
 MAX_QUOTED_LENGTH = 60
+NAME_ROLE = "name"
+SHEET_HEIGHT = 360
+
+
+class NameColumnsDialog(Dialog):
+    """Reduces pasted cells to one name on each line, which it passes to `on_chosen`."""
+
+    def __init__(self, parent: Page, sheet: Sheet, on_chosen: Callable[[str], None]) -> None:
+        super().__init__(
+            parent, "name_columns", _("Change columns"), _("&Use these names"), parent.messages, width=860
+        )
+        self._names: list[str] = []
+        self._source: SheetView[Sheet] = SheetView("name_columns")
+        self._source.setFixedHeight(SHEET_HEIGHT)
+        self.add(self._source.chooser, self._source)
+        self._source.input_changed.connect(self._read_names)
+        self._source.set_sheets([sheet], [ColumnRole(NAME_ROLE, _("Name"), can_join=True)])
+        self.accepted.connect(lambda: on_chosen("\n".join(self._names)))
+
+    def _read_names(self) -> None:
+        sheet = self._source.sheet
+        roles = sheet.roles or {NAME_ROLE: find_name_columns(sheet.headings)}
+        self._source.show_reading(roles)
+        self._names = [join_cells(cells, roles[NAME_ROLE]) for _line, cells in sheet.included_rows]
+        self.submit_button.setEnabled(any(self._names))
 
 
 class ClassSetupPage(Page):
@@ -61,6 +104,13 @@ class ClassSetupPage(Page):
         self._notice = Banner()
         self._replace = check_box("class_setup.replace", _("Replace unused invitations"))
         self._replace.hide()
+        self._columns = button(
+            _("Change columns"),
+            "class_setup.columns",
+            kind="link",
+            on_click=lambda: self.tasks.start(self._choose_columns()),
+        )
+        self._columns.hide()
         create = button(_("Create class"), "class_setup.create", kind="primary", on_click=self._start)
         rows = (
             hbox(
@@ -74,7 +124,12 @@ class ClassSetupPage(Page):
             row.setStretch(1, 1)
         keep_codes = self._build_keep_codes_field()
         self._form = wrap_layout(
-            vbox(*rows, keep_codes, hbox(self._summary, self._replace, create, stretch=0), gap=12)
+            vbox(
+                *rows,
+                keep_codes,
+                hbox(self._summary, self._columns, self._replace, create, stretch=0),
+                gap=12,
+            )
         )
         self._form.setObjectName("class_setup.form")
         self._autosave = FormAutosave(
@@ -102,7 +157,16 @@ class ClassSetupPage(Page):
             field.hide()
         return field
 
+    async def _choose_columns(self) -> None:
+        table = await asyncio.to_thread(read_name_table, self._names.toPlainText())
+        NameColumnsDialog(self, table, self._replace_names).open()
+
+    def _replace_names(self, names: str) -> None:
+        self._names.selectAll()
+        self._names.insertPlainText(names)  # Unlike setPlainText, this can be undone.
+
     def _schedule_preview(self) -> None:
+        self._columns.setVisible("\t" in self._names.toPlainText().strip())
         self.tasks.start(self._preview(), key="preview")
 
     async def _preview(self) -> None:
@@ -110,21 +174,21 @@ class ClassSetupPage(Page):
         names = self._names.toPlainText()
         try:
             class_list = await preview_class(self.session, title=self._title.text(), names=names)
-            self._show_class_list(class_list, names)
+            self._show_class_list(class_list, await asyncio.to_thread(read_name_table, names))
         except InvalidInputError as error:
-            self._show_class_list(ClassList(), names)
+            self._show_class_list(ClassList(), Sheet("", ()))
             self._notice.set_message(error.message, "warning")
 
-    def _show_class_list(self, class_list: ClassList, names: str) -> None:
+    def _show_class_list(self, class_list: ClassList, sheet: Sheet) -> None:
         self._students.set_rows([*class_list.new, *class_list.existing])
         summary = _("{new} new, {existing} with an account, {skipped} left out").format(
             new=len(class_list.new), existing=len(class_list.existing), skipped=len(class_list.skipped)
         )
         self._summary.setText(summary)
-        typed = names.splitlines()
+        typed = dict(sheet.cells)
         lines = [
             _("“{line}” is left out: {problem}.").format(
-                line=clean_name(typed[entry.line - 1])[:MAX_QUOTED_LENGTH], problem=entry.problem
+                line=clean_name(" ".join(typed[entry.line]))[:MAX_QUOTED_LENGTH], problem=entry.problem
             )
             for entry in class_list.skipped[:MAX_SKIPPED_SHOWN]
         ]

@@ -51,7 +51,7 @@ async def _measure(school: DemoSchool, path: Path, count: int) -> dict[str, floa
     content = Assignment("Test", "", None, int(time.time() * 1000) + DAY_MS, teacher.zone, 2000)
     assignment = (await courses.add_assignment(teacher, course=course, content=content)).record_id
     lines = [f"{username},{score},Well done\n" for username, score in points.items()]
-    path.write_text("username,points,feedback\n" + "".join(lines), encoding="utf-8")
+    await asyncio.to_thread(path.write_text, "username,points,feedback\n" + "".join(lines), encoding="utf-8")
 
     started = _cpu_ms()
     preview = await grade_csv.preview_import(teacher, assignment=assignment, path=path)

@@ -53,8 +53,13 @@ def parse_exported_csv(text: str) -> list[list[str]]:
         csv.Error: The text is malformed.
     """
     rows = csv_reader(text)
-    escape = re.compile(f"{_cell_start_pattern(rows.dialect.delimiter)}'{_FORMULA_START}")
+    escape = formula_escapes(rows.dialect.delimiter)
     return [[escape.sub("", cell.strip(" ")).strip(" ") for cell in row] for row in rows]
+
+
+def formula_escapes(delimiter: str) -> re.Pattern[str]:
+    """Return a pattern for the apostrophes that `encode_csv` adds to a cell of a file with this delimiter."""
+    return re.compile(f"{_cell_start_pattern(delimiter)}'{_FORMULA_START}")
 
 
 def unescape_formula(cell: str) -> str:

@@ -76,8 +76,13 @@ class PersonMatcher(Generic[S]):
     def by_name(self, name: str) -> tuple[S, ...]:
         """Return the people with this full name, ignoring word order, case and accents."""
         words = Counter(_normalize_words(_tokenize(name)))
-        similar = (self._by_word.get(word, set()) for word in words)
-        return self._select(index for index in set().union(*similar) if self._names[index] == words)
+        similar = min((self._by_word.get(word, set()) for word in words), key=len, default=set())
+        return self._select(index for index in similar if self._names[index] == words)
+
+    def has_name_words(self, text: str) -> bool:
+        """Return whether `text` has words, and each of them is part of someone's name."""
+        words = _normalize_words(_tokenize(text))
+        return bool(words) and all(word in self._by_word for word in words)
 
     def match_lines(self, text: str) -> list[LineMatch[S]]:
         """Match each non-blank line of `text`."""

@@ -1,8 +1,5 @@
 """Turns text that was typed or pasted into the gradebook into draft grades and exemptions."""
 
-import csv
-import io
-from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -15,7 +12,6 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.gradebook.settings import fold_scale_label
@@ -38,7 +34,6 @@ from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import list_manual_grades, manual_grade_type
 from lms_desktop.school.grading.grades import list_grades_by_id
 
-MAX_PASTED_CELLS = 20_000
 MAX_CONCURRENT_EXEMPTIONS = 32
 
 
@@ -89,79 +84,26 @@ def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> 
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
     if not book.can_edit(item):
         return edit._replace(error=_("You cannot change this column."))
-    if item.is_override:
-        for step in book.scheme.scale:
-            if fold_scale_label(step.label) == fold_scale_label(text):
-                return edit._replace(mark=GradeMark(step.minimum))
-        text = text.removesuffix("%")
-    elif text.upper() == EXEMPT_MARKER:
-        return edit._replace(mark=GradeMark(exempt=True))
-    elif text and item.grading is GradingType.COMPLETION:
-        for word, points in ((_("Complete"), item.points), (_("Incomplete"), 0)):
-            if word.casefold().startswith(text.casefold()):
-                return edit._replace(mark=GradeMark(points))
     try:
-        return edit._replace(mark=GradeMark(parse_points(text, maximum=item.points)))
+        return edit._replace(mark=parse_mark(book, item, text))
     except InvalidInputError as error:
         return edit._replace(error=f"{error.message} {error.hint}")
 
 
-def parse_paste(book: Gradebook, text: str, *, row: int, column: int) -> list[CellEdit]:
-    """Map cells copied from a spreadsheet onto `book.lines` and `book.columns`, starting at a cell.
-
-    If the first pasted column holds names or usernames, rows are matched by them instead of by position.
-    Blank cells change nothing.
-
-    Raises:
-        InvalidInputError: The text is not a table, or does not fit.
-    """
-    rows = _read_cells(text)
-    named = _match_names(book, rows, column)
-    matches = named or [(line,) for line in book.lines[row : row + len(rows)]]
-    first_value = 1 if named else 0
-    width = max(map(len, rows), default=0) - first_value
-    if len(matches) < len(rows) or column + width > len(book.columns):
-        raise InvalidInputError(
-            _("The copied cells do not fit in the gradebook."),
-            hint=_("Select the top left cell of the range and paste again."),
-        )
-    counts = Counter(match[0].student for match in matches if len(match) == 1)
-    edits = []
-    for match, cells in zip(matches, rows, strict=True):
-        is_unique = len(match) == 1 and counts[match[0].student] == 1
-        for number, value in enumerate(cells[first_value:], column):
-            if not value.strip():
-                continue
-            if is_unique:
-                edits.append(parse_edit(book, match[0], number, value))
-            else:
-                reason = _("This name appears more than once.") if match else _("No student has this name.")
-                edits.append(CellEdit(0, cells[0], book.columns[number], value, error=reason))
-    return edits
-
-
-def _read_cells(text: str) -> list[list[str]]:
-    """Parse tab-separated text into rows of at least one cell."""
-    try:
-        rows = [cells or [""] for cells in csv.reader(io.StringIO(text.rstrip(), newline=""), "excel-tab")]
-    except csv.Error as error:
-        raise InvalidInputError(_("The clipboard does not contain spreadsheet cells.")) from error
-    if sum(map(len, rows)) > MAX_PASTED_CELLS:
-        raise InvalidInputError(_("Paste at most {n} cells at a time.").format(n=MAX_PASTED_CELLS))
-    return rows
-
-
-def _match_names(
-    book: Gradebook, rows: Sequence[list[str]], column: int
-) -> list[tuple[GradebookLine, ...]] | None:
-    """Return the students whom each row's first cell names, or None unless that column holds names."""
-    people = PersonMatcher(book.lines)
-    matches = [people.by_username(cells[0].strip()) or people.by_name(cells[0]) for cells in rows]
-    has_names = any(
-        match and len(cells) > 1 and parse_edit(book, match[0], column, cells[0]).error  # not also a score
-        for match, cells in zip(matches, rows, strict=True)
-    )
-    return matches if has_names else None
+def parse_mark(book: Gradebook, item: GradeItem, text: str) -> GradeMark:
+    """Return the grade that a cell's text stands for, or raise `InvalidInputError`. See `parse_edit`."""
+    if item.is_override:
+        for step in book.scheme.scale:
+            if fold_scale_label(step.label) == fold_scale_label(text):
+                return GradeMark(step.minimum)
+        text = text.removesuffix("%")
+    elif text.upper() == EXEMPT_MARKER:
+        return GradeMark(exempt=True)
+    elif text and item.grading is GradingType.COMPLETION:
+        for word, points in ((_("Complete"), item.points), (_("Incomplete"), 0)):
+            if word.casefold().startswith(text.casefold()):
+                return GradeMark(points)
+    return GradeMark(parse_points(text, maximum=item.points))
 
 
 def immediate_edits(edits: Sequence[CellEdit]) -> list[changes.Edit]:

@@ -1,7 +1,7 @@
-"""CSV export and import of an assignment's grades.
+"""Exports an assignment's grades as CSV, and imports them from such a file or any other spreadsheet.
 
-Headings and ISO 8601 times are the same in every language; numbers follow the locale. Students are identified
-by username. A blank cell means no grade, never 0. EX means exempt, and UNREADABLE that the user cannot
+Headings and ISO 8601 times are the same in every language; numbers follow the locale. `grade_sheets` finds
+the students. A blank cell means no grade, never 0. EX means exempt, and UNREADABLE that the user cannot
 decrypt the grade. Importing either changes nothing.
 
 `grade_id` identifies the exported grade, so that an import does not overwrite later changes. It has a text
@@ -10,8 +10,6 @@ that the grade is not attributed to a later one. Changing it along with a grade 
 """
 
 import asyncio
-import csv
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import StrEnum
@@ -20,15 +18,23 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError
-from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.csv_export import Cell, format_iso_time, save_csv
 from lms_desktop.client.files.file_names import portable_name
-from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
+from lms_desktop.client.grading.grade_sheets import (
+    GradeSheetMatcher,
+    RosterIds,
+    StudentRow,
+    item_headings,
+    load_roster_ids,
+)
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
+from lms_desktop.client.tables.reader import open_table_file, read_sheets
+from lms_desktop.client.tables.sheet import Sheet, join_cells
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.work_status import WorkState
 
@@ -48,8 +54,6 @@ GRADE_HEADINGS = (
     "grade_id",
 )
 _GRADE_ID_PREFIX = "grade-"
-MAX_BYTES = 8_000_000
-MAX_LINES = 10_000
 
 
 def default_csv_name(grading_list: GradingList) -> str:
@@ -156,9 +160,10 @@ class ImportLine:
 
 @dataclass(frozen=True, slots=True)
 class GradeImportPlan:
-    """The changes that an import would make. `absent` counts the students missing from the file."""
+    """The changes that importing one sheet would make. `absent` counts the students missing from it."""
 
-    assignment: int
+    file: "GradeImportFile"
+    sheet: Sheet
     lines: tuple[ImportLine, ...]
     absent: int
 
@@ -168,36 +173,53 @@ class GradeImportPlan:
         return tuple(line for line in self.lines if line.state is ImportState.CHANGE)
 
 
+class GradeImportFile:
+    """A file of grades for one assignment. Creating and planning block.
+
+    Attributes:
+        sheets: Its sheets, with their suggested headings. Roles are named as in `GRADE_HEADINGS`.
+    """
+
+    def __init__(self, path: Path, grading_list: GradingList, ids: RosterIds, script: str = "") -> None:
+        self.grading_list = grading_list
+        content = grading_list.row.content
+        headings = {
+            "points": ("points", _("Points"), *item_headings(content.title, content.points)),
+            "feedback": ("feedback", _("Feedback")),
+            "version": ("version",),
+            "grade_id": ("grade_id",),
+        }
+        self._matcher = GradeSheetMatcher(
+            grading_list.rows, ids, headings=headings, in_order=["points"], is_grade=self._is_grade
+        )
+        with open_table_file(path) as data:
+            self.sheets = list(map(self._matcher.with_headings, read_sheets(path.name, data, script)))
+
+    def _is_grade(self, text: str) -> bool:
+        try:
+            _apply_row({"points": text}, GradeContent(), self.grading_list.row.content.points)
+        except InvalidInputError:
+            return False
+        return True
+
+    def plan(self, sheet: Sheet) -> GradeImportPlan:
+        """Validate one of `sheets`, or the user's correction of it. Rows are never matched by their order."""
+        sheet = self._matcher.with_roles(sheet)
+        lines = tuple(_validate_row(row, sheet) for row in self._matcher.match_rows(sheet))
+        matched = sum(line.student is not None for line in lines)
+        return GradeImportPlan(self, sheet, lines, len(self.grading_list.rows) - matched)
+
+
 async def preview_import(session: Session, *, assignment: int, path: Path) -> GradeImportPlan:
-    """Validate a CSV file of grades and report what importing it would change, without writing.
+    """Report what importing a CSV file or a workbook's first sheet would change, without writing.
 
     Raises:
-        InvalidFileError: The file is unreadable, too large or lacks the required columns.
+        InvalidFileError: The file is unreadable, empty or too large.
     """
     grading_list = await load_grading_list(session, assignment=assignment)
-    lines = await asyncio.to_thread(_read_csv, path)
-    people = PersonMatcher(grading_list.rows)
-    matches = [_match_students(line, people) for _number, line in lines]
-    row_counts = Counter(candidates[0].student for candidates in matches if len(candidates) == 1)
-    results = tuple(
-        _validate_row(
-            number, line, candidates, len(candidates) == 1 and row_counts[candidates[0].student] > 1
-        )
-        for (number, line), candidates in zip(lines, matches, strict=True)
-    )
-    return GradeImportPlan(assignment, results, len(grading_list.rows) - len(row_counts))
-
-
-def _match_students(line: dict[str, str], people: PersonMatcher[GradingRow]) -> tuple[GradingRow, ...]:
-    """Return the students that a row may refer to.
-
-    Spreadsheets turn the username 00123 into 123. If both exist, the name breaks the tie.
-    """
-    candidates = people.by_username(line.get("username", "").strip())
-    if len(candidates) < 2:
-        return candidates
-    name_matches = people.by_name(line.get("name", ""))
-    return tuple(candidate for candidate in candidates if candidate in name_matches) or candidates
+    ids = await load_roster_ids(session)
+    file = await asyncio.to_thread(GradeImportFile, path, grading_list, ids, session.school_locale.script)
+    return await asyncio.to_thread(file.plan, file.sheets[0])
 
 
 async def import_grades(
@@ -222,31 +244,22 @@ async def import_grades(
         if line.student is not None
     ]
     errors = await save_grade_drafts(
-        session, assignment=preview.assignment, grades=grades, on_progress=on_progress
+        session, assignment=preview.file.grading_list.row.assignment, grades=grades, on_progress=on_progress
     )
     return tuple((row.name, errors[row.student]) for row, _content in grades if row.student in errors)
 
 
-def _validate_row(
-    number: int, line: dict[str, str], candidates: tuple[GradingRow, ...], is_duplicate: bool
-) -> ImportLine:
-    username = line.get("username", "")
-    name = line.get("name", "")
-    student = candidates[0] if len(candidates) == 1 else None
-    before = (student and student.latest_grade) or GradeContent()
+def _validate_row(row: StudentRow[GradingRow], sheet: Sheet) -> ImportLine:
+    rejected = ImportState.REJECTED
+    if row.student is None:
+        return ImportLine(row.line, "", row.label, rejected, GradeContent(), GradeContent(), row.problem)
+    student = row.student
+    before = student.latest_grade or GradeContent()
+    line = {role: join_cells(row.cells, columns) for role, columns in (sheet.roles or {}).items() if columns}
 
     def result(state: ImportState, after: GradeContent, note: str = "") -> ImportLine:
-        display_name = student.name if student is not None else name
-        return ImportLine(number, username, display_name, state, before, after, note, student)
+        return ImportLine(row.line, student.username, student.name, state, before, after, note, student)
 
-    rejected = ImportState.REJECTED
-    if student is None:
-        return result(rejected, before, _describe_unmatched(candidates))
-    if is_duplicate:
-        return result(rejected, before, _("This username appears in more than one row."))
-    if name and not PersonMatcher((student,)).by_name(name):
-        note = _("The username and name do not match: {username} is {name}.")
-        return result(rejected, before, note.format(username=username, name=student.name))
     try:
         after = _apply_row(line, before, student.points)
     except InvalidInputError as error:
@@ -260,13 +273,6 @@ def _validate_row(
     except (KeyError, ValueError):
         return result(rejected, before, _("This student has no submission with that version number."))
     return result(ImportState.CHANGE, after, warning)
-
-
-def _describe_unmatched(candidates: tuple[GradingRow, ...]) -> str:
-    if not candidates:
-        return _("No student in this course has this username.")
-    usernames = ", ".join(candidate.username for candidate in candidates)
-    return _("This username matches several students: {usernames}.").format(usernames=usernames)
 
 
 def _for_listed_version(student: GradingRow, line: dict[str, str]) -> tuple[GradingRow, str]:
@@ -285,54 +291,9 @@ def _for_listed_version(student: GradingRow, line: dict[str, str]) -> tuple[Grad
 
 def _apply_row(line: dict[str, str], before: GradeContent, maximum: int) -> GradeContent:
     """Apply a row to a grade; blank cells change nothing. Raises InvalidInputError for invalid points."""
-    points_cell = line.get("points", "")
+    points_cell = line.get("points", "").strip()
     feedback = line.get("feedback", "")
     points = before.points
     if points_cell and points_cell.upper() not in (EXEMPT_MARKER, UNREADABLE_MARKER):
         points = parse_points(points_cell, maximum=maximum)
     return replace(before, points=points, feedback=feedback or before.feedback)
-
-
-def _read_csv(path: Path) -> list[tuple[int, dict[str, str]]]:
-    """Return (line number, cells by heading) for each non-blank row. Raises InvalidFileError."""
-    try:
-        with path.open("rb") as file:
-            raw = file.read(MAX_BYTES + 1)
-    except OSError as error:
-        message = _("The file cannot be read: {reason}.").format(reason=error.strerror or error)
-        raise InvalidFileError(
-            message, location=path.name, hint=_("Check that it has not been moved or deleted.")
-        ) from error
-    if len(raw) > MAX_BYTES:
-        raise InvalidFileError(_("The file is too large to import."), location=path.name)
-    utf16 = raw.startswith((b"\xff\xfe", b"\xfe\xff"))
-    try:
-        text = raw.decode("utf-16" if utf16 else "utf-8-sig")
-    except UnicodeDecodeError as error:
-        raise InvalidFileError(
-            _("The file is not UTF-8 text."),
-            location=path.name,
-            hint=_("In the spreadsheet choose “Save as: CSV UTF-8”."),
-        ) from error
-    try:
-        rows = parse_exported_csv(text)
-    except csv.Error as error:
-        message = _("The file cannot be read as CSV: {reason}.").format(reason=error)
-        raise InvalidFileError(message, location=path.name, hint=_("Check its quotation marks.")) from error
-    return _rows_by_heading(rows, path.name)
-
-
-def _rows_by_heading(rows: list[list[str]], file_name: str) -> list[tuple[int, dict[str, str]]]:
-    lines = [(number, row) for number, row in enumerate(rows, start=1) if any(cell.strip() for cell in row)]
-    headings = [cell.strip().casefold() for cell in lines[0][1]] if lines else []
-    if "username" not in headings or "points" not in headings or len(set(headings)) != len(headings):
-        raise InvalidFileError(
-            _("The first row must contain unique column names, including “username” and “points”."),
-            location=file_name,
-            hint=_("Use “Export grades” to create a template."),
-        )
-    if len(lines) > MAX_LINES:
-        raise InvalidFileError(
-            _("The file has more than {limit} lines.").format(limit=MAX_LINES), location=file_name
-        )
-    return [(number, dict(zip(headings, row, strict=False))) for number, row in lines[1:]]

@@ -31,6 +31,7 @@ from lms_desktop.client.gradebook.editing import (
 from lms_desktop.client.gradebook.explanation import format_percent, total_title
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.pasting import GradePaste
 from lms_desktop.client.gradebook.reports import load_book_to_sign, merge_reports, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -49,14 +50,16 @@ from lms_desktop.views.grade_changes.preview import (
     conflict_banner,
 )
 from lms_desktop.views.gradebook.terms import TermField
+from lms_desktop.views.grading.sheet_preview import GradeSheetPreview
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Banner, hbox, label, named, relabel, set_visible
+from lms_desktop.views.widgets.common import hbox, label, named, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.import_preview import ImportPreview
+from lms_desktop.views.widgets.sheet_view import ColumnRole
 from lms_desktop.views.widgets.tables import CellCheck, Column, Table
 
 
@@ -263,34 +266,46 @@ def add_progress_bar(dialog: Dialog) -> QProgressBar:
 class PasteGradesDialog(Dialog):
     """Previews pasted cells, invalid ones first, and saves the valid ones as drafts."""
 
-    def __init__(self, parent: QWidget, context: PageContext, course: int, edits: Sequence[CellEdit]) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, paste: GradePaste) -> None:
         super().__init__(
             parent, "paste_grades", _("Paste grades"), _("&Save drafts"), context.messages, width=860
         )
         self._context = context
         self._session = context.session
-        self._course = course
-        self._summary = Banner()
+        self._course = paste.book.course.course
+        self._paste = paste
+        self._changes: list[CellEdit] = []
         self._preview = ImportPreview(
             "paste_grades.preview",
             (_("Student"), _("Column"), _("Change")),
+            5,
             on_saved=lambda path: remember_export(context.session, path),
         )
-        hint = _(
-            "Blank cells are ignored. To match rows by student, copy a column of names or usernames too."
-        )
-        self.add(self._summary, self._preview, label(hint, "muted", wrap=True))
+        self._sheet = GradeSheetPreview("paste_grades", self._preview)
+        self.add(self._sheet)
         self._bar = add_progress_bar(self)
         self.on_submit = self._save
-        self._show_edits(edits)
+        self._sheet.source.input_changed.connect(self._refresh)
+        roles = [ColumnRole(role, paste.book.columns[number].title) for role, number in paste.columns.items()]
+        self._sheet.set_sheets([paste.sheet], roles, paste.book.lines)
+
+    def _refresh(self) -> None:
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._plan(), key="preview", on_error=self.show_error)
+
+    async def _plan(self) -> None:
+        plan = await asyncio.to_thread(self._paste.plan, self._sheet.source.sheet)
+        self._sheet.show_reading(plan.sheet, plan.matches)
+        self._show_edits(plan.edits, plan.warning)
         self.submit_button.setEnabled(bool(self._changes))
 
-    def _show_edits(self, edits: Sequence[CellEdit]) -> None:
+    def _show_edits(self, edits: Sequence[CellEdit], warning: str = "") -> None:
         self._changes = [edit for edit in edits if edit.is_change]
         invalid = [edit for edit in edits if edit.error]
         text = _("Grades to change: {changes}. Skipped because of a problem: {invalid}.")
-        self._summary.set_message(
-            text.format(changes=len(self._changes), invalid=len(invalid)), "warning" if invalid else "accent"
+        text = text.format(changes=len(self._changes), invalid=len(invalid))
+        self._sheet.summary.set_message(
+            f"{warning} {text}".strip(), "warning" if invalid or warning else "accent"
         )
         self._preview.set_rows(
             ImportRow(
@@ -304,6 +319,7 @@ class PasteGradesDialog(Dialog):
     async def _save(self) -> None:
         await confirm_edits(self, self._context, self._course, *immediate_edits(self._changes))
         count = len(self._changes)
+        self._sheet.begin_saving()
         self._bar.setMaximum(count)
         self._bar.show()
         if failed := await save_edits(

@@ -18,13 +18,15 @@ from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
-from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, parse_paste, save_edits
+from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, save_edits
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros
 from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.gradebook.pasting import GradePaste
 from lms_desktop.client.gradebook.terms import current_term, describe_undecided, narrow_to_term
 from lms_desktop.client.grading.grade_release import preview_release
+from lms_desktop.client.grading.grade_sheets import load_roster_ids
 from lms_desktop.client.report_cards.issuing import count_outdated, share_issued_grades
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
@@ -476,10 +478,10 @@ class GradebookPage(Page, ViewStateMixin):
             self.table.is_item_shown, book.columns[column:]
         )  # Never fill a hidden override.
         book = replace(book, columns=(*book.columns[:column], *reachable))
-        edits = await asyncio.to_thread(
-            parse_paste, book, text, row=self.table.currentIndex().row(), column=column
-        )
-        dialogs.PasteGradesDialog(self, self.context, self._course, edits).open()
+        row = self.table.currentIndex().row()
+        ids = await load_roster_ids(self.session)
+        paste = await asyncio.to_thread(GradePaste, book, text, row=row, column=column, ids=ids)
+        dialogs.PasteGradesDialog(self, self.context, paste).open()
 
     def _edit_scheme(self, *, at_terms: bool = False) -> None:
         SchemeDialog(self, self.context, self.table.rows.book, at_terms=at_terms).open()

@@ -1,7 +1,8 @@
-"""Dialog that previews and imports grades from a CSV file."""
+"""Dialog that previews and imports grades from a spreadsheet."""
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,11 +14,13 @@ from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.views.grading.sheet_preview import GradeSheetPreview
 from lms_desktop.views.screen.confirmations import notify_done
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.import_preview import ImportPreview
+from lms_desktop.views.widgets.sheet_view import ColumnRole
 
 STATUSES = {
     ImportState.CHANGE: ImportStatus.READY,
@@ -28,7 +31,7 @@ STATUSES = {
 
 
 class GradeImportDialog(Dialog):
-    """Previews the changes in a CSV file and, on confirmation, saves them as draft grades."""
+    """Previews the changes in a spreadsheet and, on confirmation, saves them as draft grades."""
 
     def __init__(
         self,
@@ -43,17 +46,19 @@ class GradeImportDialog(Dialog):
         )
         self._context = context
         self._preview: api.GradeImportPlan | None = None
-        self.summary = Banner("", "accent")
         self.bar = named(QProgressBar(), "grade_import.progress", _("Import progress"))
         self.bar.setTextVisible(False)
         self.bar.hide()
         self.lines = ImportPreview(
             "grade_import.preview",
             (_("Student"), _("Row"), _("Points")),
+            5,
             on_saved=lambda path: remember_export(context.session, path),
         )
         hint = _("Blank cells are ignored. Grades are hidden from students until you release them.")
-        self.add(self.summary, self.lines, label(hint, "muted", wrap=True))
+        self._sheet = GradeSheetPreview("grade_import", self.lines)
+        self.summary = self._sheet.summary
+        self.add(self._sheet, label(hint, "muted", wrap=True))
         self.add_status(self.bar)
         self.submit_button.setEnabled(False)
         self.on_submit = self._import
@@ -61,7 +66,26 @@ class GradeImportDialog(Dialog):
         self.tasks.start(self._load_preview(assignment, path), on_error=self.show_error)
 
     async def _load_preview(self, assignment: int, path: Path) -> None:
-        self.show_preview(await api.preview_import(self._context.session, assignment=assignment, path=path))
+        preview = await api.preview_import(self._context.session, assignment=assignment, path=path)
+        roles = (
+            ColumnRole("points", _("Points")),
+            ColumnRole("feedback", _("Feedback"), can_join=True),
+            ColumnRole("version", _("Version")),
+            ColumnRole("grade_id", _("Exported grade ID")),
+        )
+        self._sheet.set_sheets(preview.file.sheets, roles, preview.file.grading_list.rows)
+        self._sheet.source.input_changed.connect(lambda: self._refresh(preview.file))
+        self.show_preview(preview)
+        if preview.changes:
+            self.submit_button.setFocus()
+        self.fit_to_content()
+
+    def _refresh(self, file: api.GradeImportFile) -> None:
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._plan(file), key="preview", on_error=self.show_error)
+
+    async def _plan(self, file: api.GradeImportFile) -> None:
+        self.show_preview(await asyncio.to_thread(file.plan, self._sheet.source.sheet))
 
     def show_preview(self, preview: api.GradeImportPlan) -> None:
         """List the rows by status, with a summary."""
@@ -73,12 +97,14 @@ class GradeImportDialog(Dialog):
         self.summary.set_message(f"{text}.", "accent" if count else "warning")
         self.lines.set_rows(map(_preview_row, preview.lines))
         self.submit_button.setEnabled(count > 0)
-        (self.submit_button if count else self.lines.table).setFocus()
-        self.fit_to_content()
+        self._sheet.show_reading(
+            preview.sheet, {line.line: line.name for line in preview.lines if line.student}
+        )
 
     async def _import(self) -> None:
         if self._preview is None:
             return
+        self._sheet.begin_saving()
         self.bar.setMaximum(len(self._preview.changes))
         self.bar.show()
         failed = await api.import_grades(
@@ -100,5 +126,5 @@ def _points_change(line: ImportLine) -> str:
 
 def _preview_row(line: ImportLine) -> ImportRow:
     feedback = line.after.feedback if line.after.feedback != line.before.feedback else ""
-    cells = (line.name or line.username, str(line.line), _points_change(line))
+    cells = (line.name, str(line.line), _points_change(line))
     return ImportRow(cells, STATUSES[line.state], (line.note, feedback))

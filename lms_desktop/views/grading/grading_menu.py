@@ -125,7 +125,7 @@ class GradingMenu:
         self._page.messages.success(text, hint=str(written.parent))
 
     def import_csv(self) -> None:
-        """Ask for a CSV file and open the import preview."""
+        """Ask for a spreadsheet and open the import preview."""
         grading_list = self.grading_list
         page = self._page
         if grading_list is not None:
@@ -133,7 +133,7 @@ class GradingMenu:
             choose_file(
                 page,
                 _("Import grades"),
-                _("CSV files (*.csv)"),
+                _("Spreadsheets (*.csv *.tsv *.txt *.xlsx)"),
                 lambda path: GradeImportDialog(
                     page, page.context, grading_list.row.assignment, path, page.refresh
                 ).open(),

@@ -16,6 +16,8 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.columns import (
+    JOINABLE_FIELDS,
+    NAME_FIELDS,
     ColumnMapping,
     RosterField,
     remember_mapping,
@@ -53,6 +55,7 @@ from lms_desktop.views.widgets.dialogs import (
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.sheet_view import ColumnRole, SheetView
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.year_chooser import YearChooser
 
@@ -73,7 +76,8 @@ USERNAME_NOTES = {
     UsernameSource.SERIAL_NUMBER: N_("New number as username"),
 }
 UNCERTAIN_TAB = 2
-FIELDS_PER_ROW = 5
+SPREADSHEET_TAB = 3
+FIELDS_PER_ROW = 4
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
 
@@ -88,6 +92,7 @@ def roster_example() -> str:
 def _field_grid(fields: Sequence[QWidget]) -> QGridLayout:
     grid = QGridLayout()
     grid.setSpacing(10)
+    grid.setContentsMargins(0, 0, 0, 0)
     for number, widget in enumerate(fields):
         widget.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         grid.addWidget(form_field(widget.accessibleName(), widget), *divmod(number, FIELDS_PER_ROW))
@@ -115,12 +120,12 @@ class ImportRosterDialog(Dialog):
         super().__init__(parent, "import", title, _("&Import"), context.messages, risk="visible", width=1000)
         self._page = parent
         self._context = context
-        self._tables = tables
+        self._source: SheetView[RosterTable] = SheetView("import")
         self.plan = RosterPlan()
         self._is_current = False
         self._same_person: dict[tuple[int, int], bool] = {}
         self._stopped = asyncio.Event()
-        self._options = self._build_options()
+        self._options = self._build_options(tables)
         self._stop = button(_("&Stop"), "import.stop", on_click=self._stopped.set)
         self._reinvite = button("", "import.invitations", kind="link", on_click=self._open_reinvite)
         self._banner = Banner(_("Reading the roster ..."), "accent", self._stop)
@@ -138,50 +143,48 @@ class ImportRosterDialog(Dialog):
         self.add(
             hbox(self._columns_summary, self._change_columns, self._year, stretch=0),
             self._options,
-            self._banner,
             self._tabs,
+            self._banner,
             hbox(self._reinvite, None, self._export),
         )
         self.add_status(self._course_notice, self._regroups, self._erasures)
         self._stop.hide()
         self._show_plan(self.plan)
-        self._show_sheet()
+        self._source.chooser.currentIndexChanged.connect(lambda _index: self._same_person.clear())
+        self._source.input_changed.connect(self._show_columns)
+        self._source.set_sheets(
+            [recall_headings(table, context.preferences.roster_headings) for table in tables],
+            [
+                ColumnRole(field.value, _(text), field in JOINABLE_FIELDS, field is RosterField.USERNAME)
+                for field, text in FIELD_LABELS.items()
+            ],
+        )
         self.on_submit = self._import
         # Departures are not saved, because they must be confirmed each time.
         FormAutosave(
             self,
             context,
             file_name,
-            only=(self._sheet, self._has_headings, *self._columns.values(), self._role, self._class),
+            only=(self._source, self._role, self._class),
         )
 
-    def _build_options(self) -> QWidget:
-        title = _("Encoding") if self._tables[0].is_encoding_uncertain else _("Sheet")
-        self._sheet = DropDown("import.sheet", title)
-        self._sheet.addItems([table.title for table in self._tables])
-        self._sheet.currentIndexChanged.connect(lambda _index: self._show_sheet())
-        self._columns = {field: DropDown(f"import.{field}", _(text)) for field, text in FIELD_LABELS.items()}
-        for field, box in self._columns.items():
-            box.addItem(_("(generate)") if field is RosterField.USERNAME else _("(none)"), "")
+    def _build_options(self, tables: Sequence[RosterTable]) -> QWidget:
         self._role = DropDown("import.default_role", _("Default role"))
         for role in (Role.STUDENT, Role.INSTRUCTOR):
             self._role.addItem(_(ROLE_LABELS[role]), int(role))
-        for box in (*self._columns.values(), self._role):
-            box.currentIndexChanged.connect(lambda _index: self._refresh())
+        self._role.currentIndexChanged.connect(lambda _index: self._refresh())
         self._class = line_edit("import.extra_class", _("Add all to class"), "", limits.MAX_TITLE_LENGTH)
         self._class.setPlaceholderText(_("Optional"))
         self._class.textChanged.connect(lambda _text: self._refresh())
-        self._has_headings = check_box("import.has_headings", _("The first row has headings"))
-        self._has_headings.toggled.connect(lambda _checked: self._show_columns())
         self._columns_summary = label("", "muted", wrap=True)
         self._change_columns = button(
             _("Change columns"), "import.columns", kind="link", on_click=self._reveal_mapping
         )
-        example = hbox(self._has_headings, label(roster_example(), "small", wrap=True), gap=24, stretch=1)
-        self._mapping_panel = wrap_layout(vbox(example, _field_grid(list(self._columns.values()))))
-        options = wrap_layout(vbox(_field_grid((self._role, self._class, self._sheet)), self._mapping_panel))
-        self._mapping_panel.hide()
-        self._sheet.parentWidget().setVisible(len(self._tables) > 1)
+        chooser = self._source.chooser
+        if tables[0].is_encoding_uncertain:
+            chooser.setAccessibleName(_("Encoding"))
+        options = wrap_layout(_field_grid((self._role, self._class, chooser)))
+        chooser.parentWidget().setVisible(len(tables) > 1)
         return options
 
     def _build_tabs(self) -> QTabWidget:
@@ -202,9 +205,11 @@ class ImportRosterDialog(Dialog):
             vbox(self._people),
             vbox(label(hint, "muted", wrap=True), self._departed),
             self._build_matches(),
+            vbox(self._source),
         ):
             page.setContentsMargins(0, 10, 0, 0)
             tabs.addTab(wrap_layout(page), "")
+        tabs.setTabText(SPREADSHEET_TAB, _("Spreadsheet"))
         tabs.setFixedHeight(330)
         return tabs
 
@@ -257,26 +262,18 @@ class ImportRosterDialog(Dialog):
         self._refresh()
 
     def _mapping(self) -> ColumnMapping:
-        return {field: tuple(map(int, box.currentData().split())) for field, box in self._columns.items()}
-
-    def _table(self) -> RosterTable:
-        return self._tables[self._sheet.currentIndex()].with_headings(self._has_headings.isChecked())
-
-    def _show_sheet(self) -> None:
-        table = recall_headings(
-            self._tables[self._sheet.currentIndex()], self._context.preferences.roster_headings
-        )
-        self._has_headings.setChecked(table.has_headings)
-        self._show_columns()
+        table = self._source.sheet
+        if table.roles is not None:
+            return {RosterField(role): columns for role, columns in table.roles.items()}
+        mapping = suggest_mapping(table.headings, self._context.preferences.roster_headings)
+        return {RosterField.NAME: (0,)} if not mapping and len(table.headings) == 1 else mapping
 
     def _reveal_mapping(self) -> None:
-        self._mapping_panel.show()
-        if self._change_columns.hasFocus():
-            self._has_headings.setFocus()
-        self._change_columns.hide()
+        self._tabs.setCurrentIndex(SPREADSHEET_TAB)
+        self._source.table.setFocus()
 
     def _describe_columns(self) -> str:
-        table = self._table()
+        table = self._source.sheet
         if not table.has_headings:
             return _("No headings were recognised, so the first row is read as a person.")
         used = {index for columns in self._mapping().values() for index in columns}
@@ -286,26 +283,10 @@ class ImportRosterDialog(Dialog):
         return _("All columns are imported.")
 
     def _show_columns(self) -> None:
-        """List the sheet's columns for each field. An item's data is its space-separated column indexes."""
-        headings = self._table().headings
-        titles = [
-            heading or _("Column {number}").format(number=index + 1) for index, heading in enumerate(headings)
-        ]
-        self._same_person.clear()
-        mapping = suggest_mapping(headings, self._context.preferences.roster_headings)
-        if mapping.keys().isdisjoint((RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME)):
-            self._reveal_mapping()
-        if not mapping and len(headings) == 1:
-            mapping = {RosterField.NAME: (0,)}
-        for field, box in self._columns.items():
-            suggested = mapping.get(field, ())
-            choices = dict.fromkeys([*((index,) for index in range(len(titles))), suggested])
-            box.replace_items(
-                (" + ".join(titles[index] for index in columns), " ".join(map(str, columns)))
-                for columns in choices
-                if columns
-            )
-            box.setCurrentIndex(box.findData(" ".join(map(str, suggested))))
+        mapping = self._mapping()
+        self._source.show_reading({field.value: columns for field, columns in mapping.items()})
+        if not any(map(mapping.get, NAME_FIELDS)):
+            self._tabs.setCurrentIndex(SPREADSHEET_TAB)
         self._refresh()
 
     def _refresh(self) -> None:
@@ -327,7 +308,7 @@ class ImportRosterDialog(Dialog):
             erasures_checked=self._erasures.isChecked(),
         )
         try:
-            plan = await importer.preview_table(self._context.session, self._table(), options)
+            plan = await importer.preview_table(self._context.session, self._source.sheet, options)
         except InvalidInputError as error:
             self._show_plan(RosterPlan())
             self._banner.set_message(error.message, "warning")
@@ -355,11 +336,11 @@ class ImportRosterDialog(Dialog):
 
     def _warnings(self, plan: RosterPlan) -> Iterator[str]:
         yield from plan.warnings
-        if self._table().above:
-            yield _("If the file has no headings, clear “The first row has headings” under Change columns.")
+        if self._source.sheet.above:
+            yield _("If the file has no headings, clear that row's Heading box under Spreadsheet.")
         if plan.unchecked_erasure and not plan.options.erasures_checked:
             yield _("New people are skipped until you confirm below that no roster lists an erased person.")
-        if self._tables[0].is_encoding_uncertain:
+        if self._source.sheet.is_encoding_uncertain:
             yield _("If the names look wrong, choose another encoding or save the file as “CSV UTF-8”.")
         if any(new.username_source is UsernameSource.SERIAL_NUMBER for new in plan.new):
             yield _(
@@ -382,13 +363,11 @@ class ImportRosterDialog(Dialog):
         counts = [len(rows) for rows in (self._people.rows, plan.departed, plan.uncertain)]
         for index, title in enumerate((_("People ({n})"), _("Departed ({n})"), _("Uncertain ({n})"))):
             self._tabs.setTabText(index, title.format(n=counts[index]))
+            if not counts[index] and index == self._tabs.currentIndex():
+                self._tabs.setCurrentIndex(0)  # Qt would move on to the spreadsheet.
             self._tabs.setTabVisible(index, index == 0 or counts[index] > 0)
-        self._tabs.tabBar().setVisible(any(counts[1:]))
         counts[0] -= len(plan.unchanged)
-        if plan.unconfirmed:
-            self._tabs.setCurrentIndex(UNCERTAIN_TAB)
-        elif not counts[self._tabs.currentIndex()]:
-            self._tabs.setCurrentIndex(next((index for index, count in enumerate(counts) if count), 0))
+        self._select_tab(counts)
         pending = len(filter_never_signed_in(plan.existing))
         text = ngettext(
             "New invitation for {n} person who has not signed in ...",
@@ -397,6 +376,15 @@ class ImportRosterDialog(Dialog):
         )
         relabel(self._reinvite, text.format(n=pending))
         self._reinvite.setVisible(pending > 0)
+
+    def _select_tab(self, counts: Sequence[int]) -> None:
+        """Open the tab that needs attention, unless the user is correcting the spreadsheet."""
+        if self._tabs.currentIndex() == SPREADSHEET_TAB:
+            return
+        if self.plan.unconfirmed:
+            self._tabs.setCurrentIndex(UNCERTAIN_TAB)
+        elif not counts[self._tabs.currentIndex()]:
+            self._tabs.setCurrentIndex(next((index for index, count in enumerate(counts) if count), 0))
 
     def _update_submit_button(self) -> None:
         plan = self.plan
@@ -435,7 +423,7 @@ class ImportRosterDialog(Dialog):
         if self.plan.changes_staff(leavers):
             await reauthenticate(self, self._context)
         preferences = self._context.preferences
-        headings = self._table().headings
+        headings = self._source.sheet.headings
         preferences.roster_headings = remember_mapping(headings, self._mapping(), preferences.roster_headings)
         relabel(self.cancel_button, _("&Close"))
         for widget in (self._options, self._year, self._tabs, self._reinvite, self._regroups, self._erasures):

@@ -1,5 +1,6 @@
 """Importing rosters from spreadsheets, with errors reported by line number."""
 
+import dataclasses
 import io
 import tempfile
 import zipfile
@@ -15,7 +16,6 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.roster.columns import RosterField, remember_mapping, suggest_mapping
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import (
-    MAX_ROWS,
     RosterTable,
     read_tables,
     recall_headings,
@@ -24,6 +24,7 @@ from lms_desktop.client.people.roster.files import (
 from lms_desktop.client.people.roster.matching import UsernameSource, identifier_hash
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.client.people.roster.year_classes import YearClasses
+from lms_desktop.client.tables.sheet import MAX_ROWS
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow
 from lms_desktop.school.people.people import AccountRow, Role
@@ -227,7 +228,7 @@ def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
         (_zip(manifest="propertyName,value\nfile.users,delta"), r"only changes"),
         (b"\xef\xbb\xbfname,login\nAnn,ann\nZo\xeb,zoe\n", r"Line 3 is not UTF-8 text.*CSV UTF-8"),
         (b'name,login\nAnn,ann\n"Zoe,zoe\n', r"Line 3 cannot be read.*quotation marks"),
-        (b"name,login\n" + b"A,a\n" * (MAX_ROWS + 1), rf"more than {MAX_ROWS} rows"),
+        (b"name,login\n" + b"A,a\n" * (MAX_ROWS + 100), rf"more than {MAX_ROWS} rows"),
         (b"name,login\n" + b"x" * 200_000 + b",x\n", r"Line 2 cannot be read"),
     ],
     ids=lambda value: value if isinstance(value, str) else len(value),
@@ -548,15 +549,15 @@ def test_a_role_is_not_taken_for_a_remembered_heading() -> None:
 
 def test_the_user_can_say_whether_the_first_row_has_headings() -> None:
     table = _table("Who\nAnn Lee")
-    declared = table.with_headings(True)
+    declared = table.with_headings(1)
     assert declared.headings == ("Who",)
     assert declared.rows == ((2, ["Ann Lee"]),)
-    assert declared.with_headings(False).rows == table.rows
+    assert declared.with_headings().rows == table.rows
 
 
 def test_rows_above_supposed_headings_are_reported_and_can_be_brought_back() -> None:
     text = "Ann,Lee\nBo,Chan\nIne,Last\nCy,Roy"
-    entries = read_entries(_table(text).with_headings(False), {RosterField.NAME: (0,)})
+    entries = read_entries(_table(text).with_headings(), {RosterField.NAME: (0,)})
     assert [entry.name for entry in entries] == ["Ann", "Bo", "Ine", "Cy"]
     (warning,) = _plan(text).warnings
     assert "Row 3" in warning
@@ -596,3 +597,19 @@ def test_a_match_by_name_alone_is_reported(row: str, is_reported: bool) -> None:
     john = _account(1, "John", "john")
     plan = _plan(f"name,login,email,class\n{row},7A", john, cohorts=[CohortRow(1, "7A", (1,), ())])
     assert any("by name alone: John." in warning for warning in plan.warnings) == is_reported
+
+
+def test_a_row_that_is_left_out_is_reported_and_is_no_departure() -> None:
+    table = dataclasses.replace(_table("Name,Class\nAnn,7A\nZoe,7A"), left_out=frozenset([2]))
+    accounts = [_account(1, "Ann", "ann"), _account(2, "Zoe", "zoe")]
+    plan = plan_import(
+        table, RosterOptions(), CLUSTER, accounts, YearClasses([CohortRow(1, "7A", (1, 2), ())])
+    )
+    assert [entry.name for entry in plan.skipped] == ["Ann"]
+    assert plan.departed == []
+
+
+def test_joined_columns_are_remembered() -> None:
+    headings = ["Name", "Clan"]
+    joined = {RosterField.NAME: (0, 1)}
+    assert suggest_mapping(headings, remember_mapping(headings, joined, {})) == joined

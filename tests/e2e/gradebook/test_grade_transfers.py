@@ -37,7 +37,7 @@ from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_fi
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.backups import back_up, restore_school
 from tests.support.exams import open_exam
-from tests.support.gradebook import add_column, paste, percents, release, set_scheme
+from tests.support.gradebook import add_column, paste, percents, plan_paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
@@ -302,7 +302,7 @@ def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Cla
         omar, mia = classroom.instructor, classroom.students[0]
         await course.unenrol(omar, course=classroom.course, student=mia.person.number)
         book = await load_gradebook(omar, course=classroom.course, former=True)
-        edits = editing.parse_paste(book, "mia\t15", row=0, column=0)
+        edits = plan_paste(book, "mia\t15").edits
         assert await editing.save_edits(omar, course=classroom.course, edits=edits) == []
         preview = await preview_release(omar, assignment=classroom.assignment, former=[mia.person.number])
         await release_grades(omar, preview=preview)

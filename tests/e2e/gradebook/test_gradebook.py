@@ -34,7 +34,7 @@ from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
-from tests.support.gradebook import add_column, load, paste, percents, release, set_scheme
+from tests.support.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
@@ -84,8 +84,9 @@ def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classro
         for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
             assert await paste(classroom, invalid) == 0
         for too_large in ("1\n2\n3", "1\t2\t3\t4"):
-            with pytest.raises(InvalidInputError, match="do not fit"):
-                await paste(classroom, too_large)
+            plan = plan_paste(await load(classroom), too_large)
+            assert "do not fit" in plan.warning
+            assert plan.edits == []
 
     asyncio.run(scenario())
 
@@ -105,11 +106,11 @@ def test_assistant_edits_their_group_but_not_unseen_grades_or_overrides(classroo
             assistants=(tom.person.number,),
         )
         await add_column(classroom)
-        stale = editing.parse_paste(await load(classroom, tom), "1\t2\t3", row=0, column=0)
+        stale = plan_paste(await load(classroom, tom), "1\t2\t3").edits
         await paste(classroom, "5\t6")
         failed = await editing.save_edits(tom, course=classroom.course, edits=stale)
         assert ["has just changed" in edit.error for edit in failed] == [True, True, False]
-        fresh = editing.parse_paste(await load(classroom, tom), "2", row=0, column=1)
+        fresh = plan_paste(await load(classroom, tom), "2", column=1).edits
         assert await editing.save_edits(tom, course=classroom.course, edits=fresh) == []
         (line,) = (await load(classroom, tom)).lines
         assert [cell.latest.points for cell in line.cells] == [500, 200, None]

@@ -577,7 +577,7 @@ def test_csv_export_and_import_with_preview(graders: GradingFixture, tmp_path: P
         assert [line.state for line in unchanged.lines] == [ImportState.SAME]
         twice = await grade_csv.preview_import(staff, assignment=assignment, path=write(blank, blank))
         assert {line.state for line in twice.lines} == {ImportState.REJECTED}
-        path.write_text("who,points\nlong,3\n", encoding="utf-8")
+        path.write_text('username,points\n"long,3\n', encoding="utf-8")
         with pytest.raises(InvalidFileError):
             await grade_csv.preview_import(staff, assignment=assignment, path=path)
 

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
@@ -12,6 +13,7 @@ from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.grade_csv import import_grades, preview_import
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
@@ -20,9 +22,11 @@ from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.limits import MAX_TEXT_LENGTH
 from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.support.gradebook import add_column, paste, percents, release
+from tests.support.async_tests import async_test
+from tests.support.gradebook import add_column, load, paste, percents, plan_paste, release
 
 WEEKENDS = [
     ({"saturday": 7}, 7),
@@ -113,9 +117,7 @@ def test_last_edit_of_gradebook_cells_wins(
     classroom: Classroom, laptop: Laptop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def enter(session: Session, cells: str) -> None:
-        edits = editing.parse_paste(
-            await load_gradebook(session, course=classroom.course), cells, row=0, column=0
-        )
+        edits = plan_paste(await load_gradebook(session, course=classroom.course), cells).edits
         assert await editing.save_edits(session, course=classroom.course, edits=edits) == []
 
     async def run() -> None:
@@ -177,3 +179,29 @@ def test_keeping_the_points_builds_on_a_rescale_queued_before_a_restart(
         assert await conflict_notices(classroom.instructor) == []
 
     asyncio.run(run())
+
+
+@async_test
+async def test_an_import_without_a_quorum_saves_each_valid_row_and_can_be_corrected(
+    classroom: Classroom, laptop: Laptop, tmp_path: Path
+) -> None:
+    path = tmp_path / "marks.csv"
+
+    async def import_rows(rows: str) -> list[str]:
+        await asyncio.to_thread(path.write_text, f"name,points,feedback\n{rows}")
+        preview = await preview_import(at_home, assignment=classroom.assignment, path=path)
+        return [name for name, _reason in await import_grades(at_home, preview=preview)]
+
+    async def points(session: Session) -> list[int | None]:
+        return [line.cells[0].latest.points for line in (await load(classroom, session)).lines]
+
+    await laptop.leave()
+    at_home = await laptop.restart_offline()
+    too_long = "x" * (MAX_TEXT_LENGTH + 1)
+    assert await import_rows(f"Yusuf Demir,5,{too_long}\nMia Larsen,7,") == ["Yusuf Demir"]
+    assert await points(at_home) == [700, None]
+    assert await import_rows("Yusuf Demir,5,\nMia Larsen,8,") == []
+    await laptop.leave()
+    await laptop.sync()
+    assert await points(classroom.instructor) == [800, 500]
+    assert await conflict_notices(classroom.instructor) == []

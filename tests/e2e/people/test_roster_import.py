@@ -21,7 +21,8 @@ from tests.support.pdf_text import page_text
 
 
 async def plan(admin: Session, *rows: str) -> RosterPlan:
-    table = RosterTable("", ("Forename", "Surname", "Form"), tuple(enumerate(row.split(",") for row in rows)))
+    lines = [row.split(",") for row in ("Forename,Surname,Form", *rows)]
+    table = RosterTable("", tuple(enumerate(lines, 1))).with_headings(1)
     options = RosterOptions(Role.STUDENT)
     return await importer.preview_table(admin, table, options)
 

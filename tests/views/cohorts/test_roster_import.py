@@ -16,6 +16,7 @@ from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
+from tests.views.sheets import HEADING_BOX, choose_role, click_box
 
 
 def open_course_people(actor: Actor) -> int:
@@ -41,9 +42,8 @@ def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_
     ines.wait_for_text("Columns that are not imported: House.")
     assert ines.find("import.default_role").currentText() == "Student"
     assert "Full name" not in ines.visible_text()
-    assert not ines.find("import.tabs").tabBar().isVisible()
     ines.press("import.columns")
-    ines.find("import.classes").setCurrentText("House")
+    choose_role(ines, "import", 3, "Classes")
     assert find_label_problems(ines.dialog("import")) == []
     ines.press("import.ok")
     for _ in range(2):
@@ -190,5 +190,6 @@ def test_a_list_without_a_heading_keeps_its_first_student(open_app, tmp_path: Pa
     ines = open_app("A").sign_in("ines")
     open_roster(ines, tmp_path / "names.csv", "Achieng Odhiambo\nBaraka Mwangi\nChebet Kiprop\n")
     ines.wait_for_text("3 new")
-    ines.press("import.has_headings")
+    ines.press("import.columns")
+    click_box(ines, "import", 0, HEADING_BOX)
     ines.wait_for_text("2 new")

@@ -6,6 +6,7 @@ from enum import StrEnum
 
 from lms_desktop.client.people.names import fold_name
 from lms_desktop.client.people.roster.vocabulary import FURTHER_NAMES, HEADINGS
+from lms_desktop.client.tables.sheet import HEADING_SEPARATOR
 from lms_desktop.text.folding import fold_text
 
 
@@ -23,15 +24,20 @@ class RosterField(StrEnum):
     STATUS = "status"
 
 
+NAME_FIELDS = (RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME)
 ColumnMapping = Mapping[RosterField, tuple[int, ...]]
 """The zero-based columns of each field. Roles, classes, statuses and parts of names can have several."""
 
 # Patterns for normalised headings, best first. A bare "ID" is omitted, because it is often a row number.
 _HEADINGS = {
     RosterField.NAME: (
-        "fullname name (student|pupil)name displayname student pupil sortablename nomcomplet eleve"
+        "fullname name (student|pupil|learner|candidate)s?(full)?name "
+        "nameof(the)?(student|pupil|learner|candidate)s? displayname "
+        "student pupil sortablename nomcomplet eleve"
     ),
-    RosterField.FIRST_NAME: "(legal|preferred|student)?(first|given|fore)name first prenom vorname",
+    RosterField.FIRST_NAME: (
+        "(legal|preferred|student)?(first|given|fore)names? first othernames? prenom vorname"
+    ),
     RosterField.LAST_NAME: ("(legal|preferred|student)?(last|family|sur)name last nom nomdefamille nachname"),
     RosterField.USERNAME: "username login loginid sisloginid user identifiant benutzername",
     RosterField.EMAIL: "email emailaddress mail courriel adresseemail",
@@ -52,6 +58,7 @@ _FALLBACK_CLASSES = "groupe?s? gruppe grupo clase curso seccion division advisor
 """Ambiguous headings, which are taken to mean classes only if no other column holds classes."""
 MAX_REMEMBERED_HEADINGS = 200
 _REPEATABLE = (RosterField.ROLE, RosterField.CLASSES, RosterField.STATUS)
+JOINABLE_FIELDS = (*NAME_FIELDS, *_REPEATABLE)
 _KOLIBRI_KEY = re.compile(r"\((UUID|USERNAME|FULL_NAME|USER_TYPE|IDENTIFIER|ENROLLED_IN|ASSIGNED_TO)\)$")
 
 
@@ -64,12 +71,14 @@ def normalize_label(text: str) -> str:
 def suggest_mapping(headings: Sequence[str], remembered: Mapping[str, str] | None = None) -> ColumnMapping:
     """Return the likely columns of each field. The choices from `remember_mapping` take precedence."""
     choices = [(remembered or {}).get(heading.casefold()) for heading in headings]
-    recognised = _recognise(headings)
+    recognised = _recognise([_unstack(heading) for heading in headings])
     mapping = {}
     for field in RosterField:
         chosen = [index for index, choice in enumerate(choices) if choice == field]
         suggested = [index for index in recognised.get(field, ()) if choices[index] is None]
-        columns = chosen + suggested if field in _REPEATABLE else chosen[:1] or suggested
+        if field not in JOINABLE_FIELDS:
+            chosen = chosen[:1]
+        columns = chosen + suggested if field in _REPEATABLE else chosen or suggested
         if columns:
             mapping[field] = tuple(columns)
     return mapping
@@ -88,14 +97,29 @@ def remember_mapping(
         for heading in suggested | chosen
         if heading and suggested.get(heading) != chosen.get(heading)
     }
+    # A column that was joined to a suggested one must not replace it next time.
+    corrections |= {
+        heading: field for heading, field in chosen.items() if heading and field in corrections.values()
+    }
     return dict([*remembered.items(), *corrections.items()][-MAX_REMEMBERED_HEADINGS:])
+
+
+def _unstack(heading: str) -> str:
+    """Read "Student / Name" as a whole, and "Name / Surname" as its last part. "Father / Name" is neither."""
+    upper, _separator, lowest = heading.rpartition(HEADING_SEPARATOR)
+    if not upper:
+        return heading
+    whole = heading.replace(HEADING_SEPARATOR, " ")
+    if _recognise([whole]):
+        return whole
+    return lowest if _recognise([upper]) else heading
 
 
 def _recognise(headings: Sequence[str]) -> ColumnMapping:
     """Recognise common headings, including those of OneRoster, Moodle, Canvas and Kolibri."""
     # Canvas heads each grade column with "Assignment name (123)".
     labels = ["" if re.search(r"\(\d+\)$", heading) else normalize_label(heading) for heading in headings]
-    labels = [re.sub("[.:°]", "", fold_name(label)).replace("#", "no") for label in labels]
+    labels = [re.sub("[.:°'’]", "", fold_name(label)).replace("#", "no") for label in labels]
     mapping: dict[RosterField, tuple[int, ...]] = {}
     for field, patterns in (*_HEADINGS.items(), (RosterField.CLASSES, _FALLBACK_CLASSES)):
         columns = tuple(

@@ -12,7 +12,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.names import sort_name, surname_of
 from lms_desktop.client.people.people import ROLE_LABELS, NewPerson
-from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
+from lms_desktop.client.people.roster.columns import NAME_FIELDS, ColumnMapping, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.matching import (
     AccountMatcher,
@@ -20,7 +20,7 @@ from lms_desktop.client.people.roster.matching import (
     UsernameSource,
     identifier_hash,
 )
-from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
+from lms_desktop.client.people.roster.rows import RosterEntry, read_entries, read_entries_above
 from lms_desktop.client.people.roster.year_classes import YearClasses
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
@@ -180,7 +180,8 @@ def plan_import(
     Raises:
         InvalidInputError: No column is mapped to a name.
     """
-    entries = _read_roster(table, options)
+    mapping = _choose_mapping(table, options)
+    entries = read_entries(table, mapping, options.extra_class)
     _unify_class_titles(entries, year.cohorts)
     covered = {title for entry in entries for title in entry.classes}
     matcher = AccountMatcher(
@@ -214,7 +215,7 @@ def plan_import(
         else:
             planner.add_active(entry, account, "" if matcher.is_username_taken(entry) else entry.username)
     # Sorting a sheet can move people above its headings. They have not left.
-    for entry in _read_roster(replace(table, rows=table.above), options):
+    for entry in read_entries_above(table, mapping):
         listed |= matcher.possible_accounts(entry)
     unlisted = [account for account in accounts if account.active and account.person not in listed]
     plan.departed += _find_leavers(unlisted, planner.memberships, imported)
@@ -250,7 +251,7 @@ def _find_warnings(table: RosterTable, new: Sequence[Newcomer], *, has_classes: 
     if table.above:
         rows = [shorten(" ".join(cells), _ROW_WIDTH) for _line, cells in table.above]
         text = _("Row {line} is read as the headings, so the rows above it are not imported: {rows}.")
-        yield text.format(line=table.heading_line, rows=summarize_names(rows, shown=_NAMES_SHOWN))
+        yield text.format(line=table.heading_lines[0], rows=summarize_names(rows, shown=_NAMES_SHOWN))
     names = [each.person.name for each in new if each.person.role is Role.STUDENT and not each.classes]
     if names and has_classes:
         text = _("New students who have no class: {names}.")
@@ -278,13 +279,13 @@ def _find_replaced_classes(
     return replaced
 
 
-def _read_roster(table: RosterTable, options: RosterOptions) -> list[RosterEntry]:
+def _choose_mapping(table: RosterTable, options: RosterOptions) -> ColumnMapping:
     mapping = suggest_mapping(table.headings) if options.mapping is None else options.mapping
-    if not any(map(mapping.get, (RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME))):
+    if not any(map(mapping.get, NAME_FIELDS)):
         raise InvalidInputError(
             _("The name column is missing. A roster needs a full name, or a first and last name.")
         )
-    return read_entries(table, mapping, options.extra_class)
+    return mapping
 
 
 def _unify_class_titles(entries: Sequence[RosterEntry], cohorts: Sequence[CohortRow]) -> None:

@@ -3,7 +3,7 @@
 import re
 import unicodedata
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.people.names import remove_direction_controls
@@ -19,6 +19,7 @@ _MOODLE_ROLES = {
     "role": {"5": Role.STUDENT, "3": Role.INSTRUCTOR, "4": Role.INSTRUCTOR},
 }
 """The numbers that Moodle accepts in the columns type1, role1 and so on."""
+_KOLIBRI_CLASSES = ("enrolledin", "assignedto")
 _MANGLED_NUMBER = re.compile(r"\d([.,]\d+)?e\+\d+|\d+[.,]0+", re.ASCII)
 """Long numbers as reformatted by spreadsheets: 2.02101E+11, 20210100124.0."""
 _FORMULA_ERROR = re.compile(r"#[A-Z/0]+[!?A]")
@@ -60,6 +61,9 @@ def read_entries(table: RosterTable, mapping: ColumnMapping, extra_class: str = 
     """
     parser = _RowParser(table, mapping, " ".join(extra_class.split()))
     entries = [parser.parse(line, cells) for line, cells in table.rows if not parser.is_placeholder(cells)]
+    for entry in entries:
+        if entry.line in table.left_out:
+            entry.problem = _("the row is left out")
     if 2 * sum("," in entry.name for entry in entries) > sum(bool(entry.name) for entry in entries):
         for entry in entries:
             last, comma, first = entry.name.partition(",")
@@ -69,10 +73,18 @@ def read_entries(table: RosterTable, mapping: ColumnMapping, extra_class: str = 
     return list(_merge_duplicates(entries))
 
 
+def read_entries_above(table: RosterTable, mapping: ColumnMapping) -> list[RosterEntry]:
+    """Read the rows above the headings as if they were people."""
+    offset = max(table.heading_lines, default=0)
+    headings = [row for row in table.cells if row[0] in table.heading_lines]
+    moved = [(offset + line, cells) for line, cells in table.above]
+    return read_entries(replace(table, cells=(*headings, *moved), left_out=frozenset()), mapping)
+
+
 class _RowParser:
     def __init__(self, table: RosterTable, mapping: ColumnMapping, extra_class: str) -> None:
         self._labels = [normalize_label(heading) for heading in table.headings]
-        self._mapping = mapping
+        self._mapping = {**mapping, RosterField.CLASSES: tuple(sorted(mapping.get(RosterField.CLASSES, ())))}
         self._extra_class = extra_class
         self._is_canvas_gradebook = "sisloginid" in self._labels
         self._class_cells = {
@@ -97,11 +109,7 @@ class _RowParser:
         )
 
     def parse(self, line: int, cells: Sequence[str]) -> RosterEntry:
-        classes = [
-            title.strip()
-            for label, text in self._values(cells, RosterField.CLASSES)
-            for title in self._split_classes(label, text)
-        ]
+        classes = self._read_classes(cells)
         entry = RosterEntry(
             line,
             self._text(cells, RosterField.NAME)
@@ -136,10 +144,25 @@ class _RowParser:
             entry.role = Role.INSTRUCTOR  # OneRoster means school management, not IT.
         return entry
 
+    def _read_classes(self, cells: Sequence[str]) -> list[str]:
+        """Join columns such as Class and Section into one title, in the sheet's order.
+
+        Lists within a cell, and other systems' columns of memberships, give separate classes.
+        """
+        parts = []
+        separate = []
+        for label, text in self._values(cells, RosterField.CLASSES):
+            titles = [title.strip() for title in self._split_classes(label, text)]
+            if len(titles) > 1 or label[-1:].isdigit() or label in _KOLIBRI_CLASSES:
+                separate += titles
+            else:
+                parts += titles
+        return [" ".join(dict.fromkeys(parts)), *separate]
+
     def _split_classes(self, label: str, text: str) -> list[str]:
         if "\n" in text or label[-1:].isdigit():  # OneRoster, or Moodle's one column per course
             return text.split("\n")
-        if label in ("enrolledin", "assignedto"):  # Kolibri puts no space after its separators.
+        if label in _KOLIBRI_CLASSES:  # Kolibri puts no space after its separators.
             return re.split(",(?! )", text)
         if self._is_canvas_gradebook:  # "7A and 7B", unlike "Art and Design"
             parts = re.split(",? and |, ", text)

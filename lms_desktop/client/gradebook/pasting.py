@@ -1,0 +1,151 @@
+"""Maps cells that were copied from a spreadsheet onto the gradebook."""
+
+from dataclasses import dataclass, field, replace
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.editing import CellEdit, parse_edit, parse_mark
+from lms_desktop.client.grading.grade_sheets import (
+    GradeSheetMatcher,
+    RosterIds,
+    StudentRow,
+    has_student_columns,
+    is_numbering,
+    item_headings,
+)
+from lms_desktop.client.tables.reader import read_pasted
+from lms_desktop.client.tables.sheet import Sheet, join_cells
+from lms_desktop.i18n import _
+
+MAX_QUOTED_LENGTH = 60
+
+
+@dataclass(frozen=True)
+class PastePlan:
+    """What a paste would change.
+
+    Attributes:
+        sheet: The cells, with the roles that were used.
+        edits: One for each non-blank cell in a column of grades.
+        matches: The name of each line's student.
+        warning: Says that the rows are taken in order, or why they cannot be.
+    """
+
+    sheet: Sheet
+    edits: list[CellEdit] = field(default_factory=list)
+    matches: dict[int, str] = field(default_factory=dict)
+    warning: str = ""
+
+
+class GradePaste:
+    """Text that was pasted at a position in `book.lines` and `book.columns`. Creating and planning block.
+
+    Attributes:
+        sheet: The cells, with their suggested headings.
+        columns: The position in `book.columns` that each role stands for.
+
+    Raises:
+        InvalidInputError: The text is blank or too large.
+    """
+
+    def __init__(self, book: Gradebook, text: str, *, row: int, column: int, ids: RosterIds) -> None:
+        self.book = book
+        self.columns = {str(number): number for number in range(len(book.columns))}
+        self._row = row
+        self._column = column
+        items = [item for item in book.columns if not item.is_override or item is book.columns[column]]
+        self._matcher = GradeSheetMatcher(
+            book.lines,
+            ids,
+            headings={
+                role: item_headings(item.title, item.points)
+                for role, item in zip(self.columns, book.columns, strict=True)
+            },
+            in_order=list(self.columns)[column:],
+            is_grade=lambda cell: any(self._is_grade(item, cell) for item in items),
+        )
+        self.sheet = self._matcher.with_headings(read_pasted(text))
+        if not self.sheet.cells:
+            raise InvalidInputError(_("The clipboard does not contain spreadsheet cells."))
+
+    def _is_grade(self, item: GradeItem, text: str) -> bool:
+        try:
+            parse_mark(self.book, item, text)
+        except InvalidInputError:
+            return False
+        return True
+
+    def plan(self, sheet: Sheet) -> PastePlan:
+        """Match `self.sheet`, or the user's correction of it, with the gradebook."""
+        suggested = self._matcher.with_roles(sheet)
+        plan = self._match(suggested)
+        is_positional = sheet.roles is None and not (sheet.has_headings or has_student_columns(suggested))
+        if is_positional and len(sheet.headings) > 1 and (sheet.people or not plan.matches):
+            # These cells are not only grades. A list number must not become one once the student is chosen.
+            return replace(plan, sheet=replace(sheet, roles={}), edits=[])
+        return plan
+
+    def _match(self, sheet: Sheet) -> PastePlan:
+        targets = {
+            held[0]: self.columns[role]
+            for role, held in (sheet.roles or {}).items()
+            if held and role in self.columns
+        }
+        warning = ""
+        if has_student_columns(sheet) or sheet.people:
+            rows = self._matcher.match_rows(sheet)
+        else:
+            try:
+                self._require_only_grades(sheet, targets)
+                rows = self._match_in_order(sheet)
+            except InvalidInputError as error:
+                return PastePlan(sheet, warning=f"{error.message} {error.hint}")
+            warning = _(
+                "No names were copied, so the grades follow the gradebook's row order. Check each student."
+            )
+        edits = [
+            self._edit(row, target, row.cells[source])
+            for row in rows
+            for source, target in targets.items()
+            if join_cells(row.cells, [source])
+        ]
+        return PastePlan(sheet, edits, {row.line: row.student.name for row in rows if row.student}, warning)
+
+    def _edit(self, row: StudentRow[GradebookLine], column: int, text: str) -> CellEdit:
+        if row.student is None:
+            return CellEdit(0, row.label, self.book.columns[column], text, error=row.problem)
+        return parse_edit(self.book, row.student, column, text)
+
+    def _require_only_grades(self, sheet: Sheet, targets: dict[int, int]) -> None:
+        """Refuse row order if any cell might say whose row it is, even in a column that is not imported."""
+        hint = _("Choose the column of names or IDs, or leave out the rows that have no grade.")
+        filled = [source for source in range(len(sheet.headings)) if sheet.values(source)]
+        for source in filled:
+            item = self.book.columns[targets.get(source, self._column)]
+            for text in sheet.values(source):
+                if not self._is_grade(item, text):
+                    message = _("“{text}” is neither a student nor a grade for “{title}”.")
+                    raise InvalidInputError(
+                        message.format(text=text[:MAX_QUOTED_LENGTH], title=item.title), hint=hint
+                    )
+        if len(filled) > 1 and is_numbering(sheet.values(filled[0])):
+            raise InvalidInputError(
+                _("The first column numbers the rows."), hint=_("Copy the names too, or only the grades.")
+            )
+        if not sheet.has_headings and self._column + max(filled, default=0) >= len(self.book.columns):
+            raise _does_not_fit()
+
+    def _match_in_order(self, sheet: Sheet) -> list[StudentRow[GradebookLine]]:
+        """A row that is blank or left out still stands for a student."""
+        first_line = max(sheet.heading_lines, default=0) + 1
+        students = dict(enumerate(self.book.lines[self._row :], first_line))
+        if any(line not in students for line, _cells in sheet.included_rows):
+            raise _does_not_fit()
+        return [StudentRow(line, cells, "", students[line]) for line, cells in sheet.included_rows]
+
+
+def _does_not_fit() -> InvalidInputError:
+    return InvalidInputError(
+        _("The copied cells do not fit in the gradebook."),
+        hint=_("Select the top left cell of the range and paste again."),
+    )

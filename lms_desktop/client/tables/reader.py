@@ -1,0 +1,148 @@
+"""Reads sheets from CSV files, Excel workbooks and the clipboard. The functions block."""
+
+import codecs
+import csv
+import io
+import zipfile
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from itertools import islice
+from pathlib import Path
+
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.files.csv_export import formula_escapes
+from lms_desktop.client.tables.sheet import HEADING_SEARCH_ROWS, MAX_COLUMNS, MAX_ROWS, NumberedRow, Sheet
+from lms_desktop.i18n import N_, _
+from lms_desktop.text.csv_table import CsvEncodingError, CsvFormatError, csv_reader, decode_csv, number_rows
+
+MAX_FILE_BYTES = 20_000_000
+MAX_UNPACKED_BYTES = 100_000_000
+MAX_PASTED_CELLS = 20_000
+ZIP_SIGNATURE = b"PK\x03\x04"
+_OLE_SIGNATURE = b"\xd0\xcf\x11\xe0"
+_LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
+    ("cp1252", "Latn", N_("Western (Windows)")),
+    ("cp1256", "Arab", N_("Arabic (Windows)")),
+    ("cp850", "Latn", N_("Western (DOS)")),
+    ("mac_roman", "Latn", N_("Western (Mac)")),
+)
+"""The encodings that Excel's non-Unicode CSV formats use. None of them supports Devanagari."""
+
+
+def read_pasted(text: str) -> Sheet:
+    """Read tab-separated cells. Blank rows count towards the line numbers.
+
+    Raises:
+        InvalidInputError: The text is too large.
+    """
+    for quoting in (csv.QUOTE_MINIMAL, csv.QUOTE_NONE):  # Typed text can have a stray quotation mark.
+        reader = csv.reader(
+            io.StringIO(text.rstrip("\r\n"), newline=""), "excel-tab", strict=True, quoting=quoting
+        )
+        try:
+            rows = [[cell.strip() for cell in row] for row in reader]
+        except csv.Error:
+            continue
+        cells = tuple((line, row) for line, row in enumerate(rows, start=1) if any(row))
+        if sum(len(row) for _line, row in cells) > MAX_PASTED_CELLS:
+            raise InvalidInputError(_("Paste at most {n} cells at a time.").format(n=MAX_PASTED_CELLS))
+        if any(any(row[MAX_COLUMNS:]) for _line, row in cells):
+            raise InvalidInputError(_("Paste at most {n} columns at a time.").format(n=MAX_COLUMNS))
+        return Sheet("", tuple((line, row[:MAX_COLUMNS]) for line, row in cells))
+    raise InvalidInputError(_("The clipboard does not contain spreadsheet cells."))
+
+
+@contextmanager
+def open_table_file(path: Path) -> Iterator[bytes]:
+    """Yield a file's contents.
+
+    Raises:
+        InvalidFileError: The file is unreadable or too large, or the block raised `CsvFormatError`.
+    """
+    try:
+        if path.stat().st_size > MAX_FILE_BYTES:
+            raise _too_large(MAX_FILE_BYTES)
+        yield path.read_bytes()
+    except OSError as error:
+        raise file_read_error(path.name, error) from error
+    except CsvFormatError as error:
+        raise InvalidFileError(str(error), location=path.name) from error
+
+
+@contextmanager
+def open_zip(data: bytes) -> Iterator[zipfile.ZipFile]:
+    """Open a ZIP file of limited size. Any error in the block is raised as `CsvFormatError`."""
+    try:
+        with zipfile.ZipFile(io.BytesIO(data)) as archive:
+            if sum(info.file_size for info in archive.infolist()) > MAX_UNPACKED_BYTES:
+                raise _too_large(MAX_UNPACKED_BYTES)
+            yield archive
+    except CsvFormatError:
+        raise
+    except Exception as error:  # zipfile and openpyxl raise many types for damaged files.
+        message = _("The file is damaged or in another format. Save it as .xlsx or CSV.")
+        raise CsvFormatError(message) from error
+
+
+def read_sheets(name: str, data: bytes, script: str = "") -> list[Sheet]:
+    """Return a file's visible, non-blank sheets. There is at least one, and none has headings yet.
+
+    A CSV file that is not Unicode gives one sheet for each encoding that it could have, for the user to
+    choose from. Those for `script` (ISO 15924) come first.
+
+    Raises:
+        CsvFormatError: The file is damaged, empty, too large or in another format.
+    """
+    if data.startswith(_OLE_SIGNATURE):
+        raise CsvFormatError(
+            _("This workbook is password-protected or in an old format. Save it as .xlsx or CSV.")
+        )
+    if data.startswith(ZIP_SIGNATURE):
+        from lms_desktop.client.tables.workbook import read_workbook  # openpyxl is slow to import
+
+        with open_zip(data):
+            sheets = [replace(sheet, cells=limit_rows(sheet.cells)) for sheet in read_workbook(data)]
+    else:
+        sheets = _read_csv(name, data, script)
+    if not any(sheet.cells for sheet in sheets):
+        raise CsvFormatError(_("The file is empty. It needs one row for each person."))
+    return [sheet for sheet in sheets if sheet.cells]
+
+
+def limit_rows(source: Iterable[NumberedRow]) -> tuple[NumberedRow, ...]:
+    """Return the rows' first `MAX_COLUMNS` cells. Raises `CsvFormatError` if there are too many rows."""
+    limit = MAX_ROWS + HEADING_SEARCH_ROWS
+    rows = tuple((line, cells[:MAX_COLUMNS]) for line, cells in islice(source, limit + 1))
+    if len(rows) > limit:
+        raise CsvFormatError(
+            _("The file has more than {n} rows. Import a few classes at a time.").format(n=MAX_ROWS)
+        )
+    return rows
+
+
+def _read_csv(name: str, data: bytes, script: str) -> list[Sheet]:
+    try:
+        return [Sheet(name, _parse_csv(decode_csv(data, MAX_FILE_BYTES)))]
+    except CsvEncodingError:
+        if data.startswith(codecs.BOM_UTF8) or b"\0" in data:  # damaged Unicode, or not text
+            raise
+    return [
+        Sheet(_(title), _parse_csv(data.decode(codec, "replace")), codec=codec)
+        for codec, _script, title in sorted(_LEGACY_ENCODINGS, key=lambda encoding: encoding[1] != script)
+    ]
+
+
+def _parse_csv(text: str) -> tuple[NumberedRow, ...]:
+    """Keep the line breaks within cells, which feedback needs, and undo the escapes of our own exports."""
+    reader = csv_reader(text, has_header=True)
+    escapes = formula_escapes(reader.dialect.delimiter)
+    return limit_rows(
+        (line, [escapes.sub("", cell.strip(" ")).strip(" ") for cell in cells])
+        for line, cells in number_rows(reader)
+    )
+
+
+def _too_large(limit: int) -> CsvFormatError:
+    message = _("The file is larger than {limit} MB. Import a few classes at a time.")
+    return CsvFormatError(message.format(limit=limit // 10**6))

@@ -1,0 +1,120 @@
+"""Pasted grades reach the students and columns that they name, or nobody."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.pasting import GradePaste, PastePlan
+from lms_desktop.client.grading.grade_sheets import RosterIds
+from lms_desktop.client.people.roster.matching import identifier_hash
+from lms_desktop.school.courses.courses import Course, CourseRow
+
+STUDENTS = {"mia": "Mia Larsen", "yusuf": "Yusuf Demir", "1": "Jo Otieno", "2": "Jo Otieno", "solo": "Yusuf"}
+COLUMNS = tuple(
+    GradeItem(title, 1000, GradeItemRule(number))
+    for number, title in enumerate(("Oral", "Essay", "Test"), 11)
+)
+BOOK = Gradebook(
+    CourseRow(1, 1, Course("Maths", "M", ""), False, 1, True, False, False, 5, 0, 0),
+    GradingScheme(),
+    None,
+    COLUMNS,
+    tuple(
+        GradebookLine(number, name, username, (GradebookCell(),) * len(COLUMNS))
+        for number, (username, name) in enumerate(STUDENTS.items())
+    ),
+)
+IDS = RosterIds(bytes(32), {identifier_hash(bytes(32), "4107"): [0]})
+
+
+def plan(text: str, **corrections: Any) -> PastePlan:
+    paste = GradePaste(BOOK, text.replace("|", "\t"), row=0, column=0, ids=IDS)
+    return paste.plan(replace(paste.sheet, **corrections))
+
+
+def saved(text: str, **corrections: Any) -> str:
+    edits = [edit for edit in plan(text, **corrections).edits if edit.is_change]
+    return ", ".join(f"{BOOK.lines[edit.student].username} {edit.item.title} {edit.text}" for edit in edits)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1|Yusuf Demir|7\n2|Mia Larsen|9",
+        "Demir|Yusuf|7\nLarsen|Mia|9",
+        "yusuf|7\n04107|9",
+        "Yusuf Demir|Demir|Yusuf|7\nMia Larsen|Larsen|Mia|9",
+        "Class 7A\nNr|Leerling|Cijfer\n1|DEMIR, Yusuf|7\n2|LARSEN, Mia|9\n|Gemiddelde|8",
+        "Adm No|Name|Sex|Oral (10)|Total\n88|Yusuf Demir|M|7|7\n89|Mia Larsen|F|9|9",
+        "Name|Term 1|\n|Lab|Oral\nYusuf Demir|1|7\nMia Larsen|2|9",
+    ],
+)
+def test_grades_follow_the_names(text: str) -> None:
+    assert saved(text) == "yusuf Oral 7, mia Oral 9"
+    assert not plan(text).warning
+
+
+def test_grades_follow_the_headings() -> None:
+    assert saved("Name|Test|Oral\nMia Larsen|3|8") == "mia Test 3, mia Oral 8"
+
+
+def test_a_split_name_is_not_taken_for_a_shorter_one() -> None:
+    assert saved("Yusuf|Demir|Test\nYusuf|Demir|7", heading_lines=(1,)) == "yusuf Test 7"
+
+
+def test_only_a_block_of_grades_follows_the_row_order_and_says_so() -> None:
+    assert saved("7||EX\n\n9") == "mia Oral 7, mia Test EX, 1 Oral 9"
+    assert saved("Test\n7") == "mia Test 7"
+    assert "row order" in plan("7").warning
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1|Nobody Here|7",
+        "Mia|7",
+        "yusuf|7",
+        "mia|7\nLarsen, Mia|8",
+        "First name|Surname|Oral\nmia|jones|7",
+        "5501|7\n5502|9",
+        "absent\n7",
+        "1|7\n2|7\n3|7\n4|7\n5|7",
+        "Who|Oral\nNobody|7",
+        "Jo Otieno|7",
+        "Mia Larsen|7\nLarsen, Mia|8",
+        "yusuf|Mia Larsen|7",
+        "Mia Larsen|7A|9",
+        "Mia Larsen|1|2|3|4",
+        "Name|Oral|Oral\nMia Larsen|7|8",
+        "Name|CAT 1|CAT 2\nMia Larsen|7|8",
+        "Name|Test|\n|Q1|Q2\nMia Larsen|7|8",
+        "Name|Oral\nMia Larsen|7|5",
+    ],
+)
+def test_nothing_is_saved_if_the_student_or_column_is_in_doubt(text: str) -> None:
+    assert saved(text) == ""
+
+
+def test_a_second_list_beside_the_first_does_not_lend_it_grades() -> None:
+    assert saved("Name|Oral|Name|Test\nMia Larsen|7|Yusuf Demir|9") == "mia Oral 7"
+
+
+def test_namesakes_need_an_id_or_a_choice() -> None:
+    text = "1|Jo Otieno|7\n2|Jo Otieno|9"
+    assert all("several students: 1, 2" in edit.error for edit in plan(text).edits)
+    assert saved(text, people={1: 3}) == "2 Oral 7"
+    assert saved(f"Username|Name|Oral\n{text}") == "1 Oral 7, 2 Oral 9"
+
+
+def test_leaving_a_row_out_moves_no_other_grade() -> None:
+    assert saved("absent\n7", left_out={1}) == "yusuf Oral 7"
+    assert saved("Mia Larsen|7\nMia Larsen|8", left_out={1}) == "mia Oral 8"
+
+
+def test_a_list_number_does_not_become_a_grade_when_the_student_is_chosen() -> None:
+    assert plan("1|Mya Larson|7").sheet.roles == {}
+    assert saved("1|Mya Larson|7", people={1: 0}) == ""
+    assert saved("1|Mya Larson|7", people={1: 0}, roles={"0": (2,)}) == "mia Oral 7"

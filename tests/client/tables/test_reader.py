@@ -1,0 +1,104 @@
+"""Reading workbooks and pasted cells as schools write them."""
+
+import io
+import zipfile
+from pathlib import Path
+
+import openpyxl
+import pytest
+
+from lms_desktop.client.files.csv_export import encode_csv
+from lms_desktop.client.people.roster.columns import suggest_mapping
+from lms_desktop.client.people.roster.files import read_tables
+from lms_desktop.client.people.roster.rows import read_entries
+from lms_desktop.client.tables.reader import read_pasted, read_sheets
+from tests.support.workbooks import write_workbook
+
+TWO_CLASSES = {"Asha Rao": ("6 A",), "Dev Shah": ("7 A",)}
+ONE_CLASS = {"Asha Rao": ("6A",), "Dev Shah": ("6A",)}
+NO_CLASSES = {"Asha Rao": (), "Dev Shah": ()}
+STACKED = ["Name||Class", "Surname|First name|", "Rao|Asha|6 A", "Shah|Dev|7 A"]
+ROSTERS = {
+    "class and section": (["Name|Class|Section", "Asha Rao|6|A", "Dev Shah|7|A"], "", TWO_CLASSES),
+    "other names": (["ADM NO|SURNAME|OTHER NAMES", "41|Rao|Asha", "42|Shah|Dev"], "", NO_CLASSES),
+    "title": (["Term 1", "Roll|Name|Maths", "1|Asha Rao|61", "2|Dev Shah|72"], "A1:C1", NO_CLASSES),
+    "name of student": (["S.No.|Name of Student", "1|Asha Rao", "2|Dev Shah"], "", NO_CLASSES),
+    "merged class": (["Class|Name", "6A|Asha Rao", "|Dev Shah"], "A2:A3", ONE_CLASS),
+    "stacked headings": (STACKED, "A1:B1 C1:C2", TWO_CLASSES),
+    "stacked without merging": (STACKED, "", TWO_CLASSES),
+    "a parent's name": (
+        ["No|Father|Student", "|Name|Name", "1|Al|Asha Rao", "2|Bo|Dev Shah"],
+        "A1:A2",
+        NO_CLASSES,
+    ),
+    "repeated headings": (["Name|Class", "Asha Rao|6A", "Name|Class", "Dev Shah|6A"], "", ONE_CLASS),
+    "averages": (["Name|Maths", "Asha Rao|6", "Dev Shah|7", "Moyenne|=AVERAGE(B2:B3)"], "", NO_CLASSES),
+    "running total": (["Name|No", "Asha Rao|=COUNTA(B$1:B1)", "Dev Shah|=COUNTA(B$1:B2)"], "", NO_CLASSES),
+    "ranks": (["Name|Maths|Rank", "Asha Rao|6|=RANK(B2,B2:B9)", "Dev Shah|7"], "", NO_CLASSES),
+    "note beside a row": (["Name|Class", "Asha Rao|6A|new", "Dev Shah|6A"], "", ONE_CLASS),
+}
+
+
+def read_classes(path: Path) -> dict[str, tuple[str, ...]]:
+    (table,) = read_tables(path)
+    entries = read_entries(table, suggest_mapping(table.headings))
+    return {entry.name: entry.classes for entry in entries if not entry.problem}
+
+
+@pytest.mark.parametrize("case", ROSTERS)
+def test_a_workbook_gives_each_student_and_class(case: str, tmp_path: Path) -> None:
+    rows, merged, expected = ROSTERS[case]
+    assert read_classes(write_workbook(tmp_path, {"List": rows}, merged)) == expected
+
+
+@pytest.mark.parametrize("style", [b"<fill/>", b"<fill"])
+def test_bad_styles_do_not_matter(style: bytes, tmp_path: Path) -> None:
+    plain = write_workbook(tmp_path, {"List": STACKED})
+    with zipfile.ZipFile(plain) as source, zipfile.ZipFile(tmp_path / "web.xlsx", "w") as target:
+        for name in source.namelist():
+            target.writestr(name, source.read(name).replace(b"</fills>", style + b"</fills>"))
+    assert read_classes(tmp_path / "web.xlsx") == TWO_CLASSES
+
+
+def test_only_headings_are_repeated_across_merged_columns(tmp_path: Path) -> None:
+    path = write_workbook(tmp_path, {"List": ["Name|Term 1|", "|Oral|Test", "Asha|7|"]}, "A1:A2 B1:C1 B3:C3")
+    (table,) = read_tables(path)
+    assert table.headings == ("Name", "Term 1 / Oral", "Term 1 / Test")
+    assert table.rows == ((3, ["Asha", "7", ""]),)
+
+
+@pytest.mark.parametrize(
+    ("value", "number_format", "text"),
+    [
+        (0.85, "0%", "85%"),
+        (85, '0"%"', "85"),
+        (7.300000000000001, "General", "7.3"),
+        (7, "d-mmm", "1900-01-07 00:00:00"),
+    ],
+)
+def test_numbers_keep_their_meaning(value: float, number_format: str, text: str) -> None:
+    book = openpyxl.Workbook()
+    book.active.cell(1, 1, value).number_format = number_format
+    data = io.BytesIO()
+    book.save(data)
+    assert read_sheets("", data.getvalue())[0].cells == ((1, [text]),)
+
+
+def test_exported_feedback_is_read_unchanged() -> None:
+    feedback = "-1:  units\n\n- see 'b'"
+    (sheet,) = read_sheets("", encode_csv(["username", "feedback"], [["mia", feedback]]))
+    assert sheet.cells[1] == (2, ["mia", feedback])
+
+
+def test_a_stray_quotation_mark_swallows_no_pasted_rows() -> None:
+    assert read_pasted('"Ann\n\nBo').cells == ((1, ['"Ann']), (3, ["Bo"]))
+
+
+@pytest.mark.parametrize(
+    ("clicks", "lines"), [("2", (2,)), ("22", ()), ("23", (2, 3)), ("13", (3,)), ("1232", (1,))]
+)
+def test_heading_rows_stay_consecutive(clicks: str, lines: tuple[int, ...]) -> None:
+    sheet = read_pasted("a\nb\nc\nd")
+    for line in clicks:
+        sheet = sheet.toggle_heading(int(line))
+    assert sheet.heading_lines == lines

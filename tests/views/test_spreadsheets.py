@@ -1,0 +1,76 @@
+"""Staff correct how their own spreadsheets are read."""
+
+from pathlib import Path
+
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from lms_desktop.views.grading.grade_import import GradeImportDialog
+from lms_desktop.views.screen.page import Route
+from tests.support.workbooks import write_workbook
+from tests.views.accessibility import find_label_problems
+from tests.views.gradebook_page import mia, omar, select
+from tests.views.sheets import HEADING_BOX, ROW_BOX, choose_role, click_box
+
+__all__ = ["omar"]
+
+MARKS = ["No|Name|CAT 1|CAT 2", "1|DEMIR Yusuf|4|7", "2|LARSON Mia|5|9", "|Average|4.5|8"]
+
+
+def test_a_teacher_pastes_and_imports_her_own_marks(omar, tmp_path: Path) -> None:
+    column = select(omar, "Participation")
+    QGuiApplication.clipboard().setText("\n".join(MARKS).replace("|", "\t"))
+    omar.press_keys("Ctrl+V")
+    omar.wait_for_text("Choose the column that holds the grades.")
+    assert not omar.find("paste_grades.ok").isEnabled()
+    choose_role(omar, "paste_grades", 3, "Participation")
+    omar.wait_for_text("Grades to change: 1. Skipped because of a problem: 2.")
+    omar.find("paste_grades.cells").selectRow(2)
+    QTest.keyClick(omar.find("paste_grades.student"), Qt.Key.Key_M)
+    omar.wait_for_text("Grades to change: 2.")
+    assert find_label_problems(omar.dialog("paste_grades")) == []
+    omar.press("paste_grades.ok")
+    omar.wait_until(lambda: mia(omar).cells[column].latest.points == 900)
+
+    item = omar.page.table.rows.book.columns[0]
+    path = write_workbook(tmp_path, {"7B": ["Ann Lee|1"], "7A": ["Surname|Name|Mark", "Larsen|Mia|3"]})
+    GradeImportDialog(omar.page, omar.page.context, item.assignment.assignment, path, lambda: None).open()
+    omar.wait_for_text("0 grades will change")
+    omar.find("grade_import.sheet").setCurrentText("7A")
+    omar.wait_for_text("1 grade will change")
+    omar.press("grade_import.ok")
+    omar.wait_until(lambda: mia(omar).cells[0].latest.points == 300)
+
+
+def test_the_office_corrects_a_roster_and_pasted_names(open_app, tmp_path: Path) -> None:
+    ines = open_app("A").sign_in("ines")
+    rows = ["Hill School", "Child|Std|Section", "Asha Rao|6|A", "Dev Shah|7|A", "Class Average"]
+    path = write_workbook(tmp_path, {"List": rows}, "A1:C1")
+    ines.press("nav.people")
+    ines.page.import_file(path)
+    ines.wait_for_text("name column is missing")
+    click_box(ines, "import", 1, HEADING_BOX)
+    choose_role(ines, "import", 0, "Full name")
+    choose_role(ines, "import", 1, "Classes: join with Section")
+    click_box(ines, "import", 4, ROW_BOX)
+    ines.wait_for_text("2 new")
+    ines.dialog("import").reject()
+    ines.wait_until_closed("import")
+    ines.page.import_file(path)
+    ines.wait_for_text("2 new")  # The corrections were autosaved.
+    assert [new.classes for new in ines.dialog("import").plan.new] == [("6 A",), ("7 A",)]
+    ines.press("import.cancel")
+
+    ines.window.shell.navigate(Route("class_setup"))
+    ines.find("class_setup.names").insertPlainText("Asha\tF\tRao\nDev\tM\tShah")
+    ines.press("class_setup.columns")
+    menu = ines.find("name_columns.layout").menu()
+    menu.popup(QPoint())
+    menu.setActiveAction(menu.actions()[0])
+    for key in (Qt.Key.Key_Down, Qt.Key.Key_Right, Qt.Key.Key_Down, Qt.Key.Key_Return):  # Column 1 > Name
+        QTest.keyClick(QApplication.activePopupWidget(), key)
+    choose_role(ines, "name_columns", 2, "Name: join with Column 1")
+    ines.press("name_columns.ok")
+    assert ines.find("class_setup.names").toPlainText() == "Asha Rao\nDev Shah"
