@@ -297,3 +297,9 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
     """Python before 3.11.5, as in Debian 12, matches these wrongly (gh-106052). Use `(?>...)` instead."""
     possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
     assert not [path_in_package(module) for module in MODULES if possessive.search(module.read_text("utf-8"))]
+
+
+def test_one_line_fields_include_the_text_being_composed() -> None:
+    """Use `LineEdit`. A plain `QLineEdit` loses the last syllable that was typed with an input method."""
+    sources = {path_in_package(module): module.read_text(encoding="utf-8") for module in MODULES}
+    assert [path for path, source in sources.items() if "QLineEdit(" in source] == []

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from PySide6.QtWidgets import QLineEdit
 from shiboken6 import isValid
 
 from lms_desktop.client.audit import audit as api
@@ -21,6 +20,7 @@ from lms_desktop.text.folding import fold_text, matches_query
 from lms_desktop.views.audit.erasure import EraseEntryDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox, wrap_layout
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.fields import DropDown, make_completer
 from lms_desktop.views.widgets.tables import Column, Table
@@ -47,7 +47,7 @@ class AuditPage(Page):
         self._cursors = [MAX_NUMBER]
         self._next_cursor: int | None = None
         zone = context.zone
-        self.person = named(QLineEdit(), "audit.person", _("Filter by name or username"))
+        self.person = named(LineEdit(), "audit.person", _("Filter by name or username"))
         self.person.setPlaceholderText(_("Filter by name or username"))
         self.person.setClearButtonEnabled(True)
         self.person.setMinimumWidth(280)

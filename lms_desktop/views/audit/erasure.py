@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
+from PySide6.QtWidgets import QCheckBox, QProgressBar, QWidget
 
 from lms_desktop.client.audit import erasure as api
 from lms_desktop.client.audit.retention import erase_leavers, set_retention
@@ -20,6 +20,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, escape_mnemonics, hbox, label, named, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
 from lms_desktop.views.widgets.number_fields import SpinBox
 
@@ -85,9 +86,9 @@ class _EraseDialog(Dialog):
         self._context = context
         self._expected_text = expected_text
         self.on_submit = self._reauthenticate_and_erase
-        self.reason = named(QLineEdit(), f"{object_name}.reason", _("Reason"))
+        self.reason = named(LineEdit(), f"{object_name}.reason", _("Reason"))
         self.reason.setMaxLength(limits.MAX_REASON_LENGTH)
-        self.confirmation = named(QLineEdit(), f"{object_name}.confirmation", _("Confirmation"))
+        self.confirmation = named(LineEdit(), f"{object_name}.confirmation", _("Confirmation"))
         self._reason_field = form_field(
             _("&Reason"), self.reason, _("Visible to all administrators in the audit log.")
         )

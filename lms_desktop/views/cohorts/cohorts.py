@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QLineEdit, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.class_teachers import rename_class_page
 from lms_desktop.client.cohorts import cohorts as api
@@ -28,6 +28,7 @@ from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -62,7 +63,7 @@ class _CohortListDialog(Dialog):
         self.context = context
         self._cohorts: Sequence[CohortRow] = ()
         self.cancel_button.hide()
-        self._search = named(QLineEdit(), f"{name}.search", _("Search classes"))
+        self._search = named(LineEdit(), f"{name}.search", _("Search classes"))
         self._search.setPlaceholderText(_("Search classes"))
         self._search.textChanged.connect(lambda _text: self._filter())
         self.table: Table[CohortRow] = Table(

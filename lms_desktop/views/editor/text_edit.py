@@ -76,6 +76,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image
 from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import Banner, find_ancestor, named
+from lms_desktop.views.widgets.composition import cancel_composition, displayed_document
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
@@ -190,12 +191,13 @@ class RichTextEdit(QTextEdit):
     def value(self) -> str:
         """Return the Markdown. Unless the content has changed, it is exactly what was set."""
         if self._value is None:
-            blocks = read_blocks(self.document())
+            blocks = read_blocks(displayed_document(self))
             self._value = self._original[1] if blocks == self._original[0] else self._write(blocks)
         return self._value
 
     def set_value(self, text: str, *, as_source: bool = False) -> None:
         """Show Markdown: as source if that is asked for, or if formatting it would lose something."""
+        cancel_composition(self)
         with QSignalBlocker(self):
             self.setUndoRedoEnabled(False)
             if as_source or not self._show_formatted(text):
@@ -238,7 +240,7 @@ class RichTextEdit(QTextEdit):
 
     def _write(self, blocks: Sequence[Block]) -> str:
         if self.is_source:  # `toPlainText` would lose no-break spaces
-            text = re.sub("[\u2028\u2029]", "\n", self.document().toRawText()).lstrip("\n").rstrip()
+            text = re.sub("[\u2028\u2029]", "\n", displayed_document(self).toRawText()).lstrip("\n").rstrip()
         else:
             text = self._writer.write(blocks)
         return _UNSTORABLE.sub("", text)

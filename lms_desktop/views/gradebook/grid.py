@@ -11,7 +11,6 @@ from PySide6.QtCore import QSignalBlocker, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QFont, QGuiApplication, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
-    QLineEdit,
     QStyle,
     QStyledItemDelegate,
     QStyleOptionViewItem,
@@ -34,6 +33,7 @@ from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel, is_link_key
@@ -325,7 +325,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         return inverse
 
 
-class _GradeEditor(QLineEdit):
+class _GradeEditor(LineEdit):
     before: GradebookCell | None = None
 
 

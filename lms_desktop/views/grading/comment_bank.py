@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from PySide6.QtCore import QEvent, QObject, Qt, Signal
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QLineEdit, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.grading import comment_bank as api
 from lms_desktop.client.grading.comment_bank import Comment
@@ -14,6 +14,7 @@ from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.tables import Column, Table
@@ -50,7 +51,7 @@ class CommentBankDialog(Dialog):
         self._course = course
         self._earlier = earlier
         self._comments: tuple[Comment, ...] = ()
-        self.filter = named(QLineEdit(), "bank.filter", _("Search comments"))
+        self.filter = named(LineEdit(), "bank.filter", _("Search comments"))
         self.filter.setPlaceholderText(_("Type to search, then press Enter to insert"))
         self.filter.textChanged.connect(lambda _text: self._show())
         self.filter.installEventFilter(self)
@@ -164,7 +165,7 @@ class EditCommentDialog(Dialog):
         self.text = named(PlainTextEdit(), "edit_comment.text", _("Comment"))
         self.text.setPlainText(text.strip())
         self.text.setTabChangesFocus(True)
-        self.points = named(QLineEdit(), "edit_comment.points", _("Points (optional)"))
+        self.points = named(LineEdit(), "edit_comment.points", _("Points (optional)"))
         if replaces is not None:
             self.points.setText(format_adjustment(replaces.points))
         hint = _("Adjusts the grade when inserted: “2” adds points and “-0.5” deducts them.")

@@ -8,7 +8,7 @@ from typing import cast
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QLabel, QLineEdit, QSizePolicy, QWidget
+from PySide6.QtWidgets import QLabel, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
@@ -45,6 +45,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.focus import scroll_into_view
@@ -89,7 +90,7 @@ class GradingForm(QWidget):
         self.versions = VersionPicker()
         self._note_text = label("", wrap=True, selectable=True)
         self._note = Card(label(_("STUDENT COMMENT"), "eyebrow"), self._note_text, gap=2, padding=10)
-        self.points = named(QLineEdit(), "grading.points", _("Points"))
+        self.points = named(LineEdit(), "grading.points", _("Points"))
         self.points.setFixedWidth(72)
         self._maximum_label = label("", "muted")
         self.error_banner = Banner("", "danger")

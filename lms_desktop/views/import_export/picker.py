@@ -3,12 +3,13 @@
 from typing import Final
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtWidgets import QLineEdit, QListWidgetItem, QWidget
+from PySide6.QtWidgets import QListWidgetItem, QWidget
 
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.import_export.courses.model import ChoiceKind, ImportChoice, ImportChoices
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 
 _COUNTS: Final = {
     ChoiceKind.LESSONS: N_("Lessons shown: {shown}. Selected: {selected}. Problems: {size}."),
@@ -25,7 +26,7 @@ class ImportPicker(QWidget):
     def __init__(self, object_name: str) -> None:
         super().__init__()
         self._choices = ImportChoices(ChoiceKind.FILES, ())
-        self.search = named(QLineEdit(), f"{object_name}.search", _("Search"))
+        self.search = named(LineEdit(), f"{object_name}.search", _("Search"))
         self.search.setPlaceholderText(_("Search"))
         self.search.setClearButtonEnabled(True)
         self.search.textChanged.connect(self._filter)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar
+from PySide6.QtWidgets import QCheckBox, QProgressBar
 
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
@@ -28,6 +28,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
@@ -72,7 +73,7 @@ class BackupPage(Page):
         self._incomplete = Banner("", "warning")
         self._last = label("", wrap=True)
         self._contents = label("", "muted", wrap=True)
-        self.folder = named(QLineEdit(), "backup.folder", _("Backup folder"))
+        self.folder = named(LineEdit(), "backup.folder", _("Backup folder"))
         self.folder.setMaxLength(1000)
         choose = button(_("&Choose ..."), "backup.choose", icon_name="open", on_click=self._choose)
         self.hour = DropDown("backup.hour", _("Backup time"))

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines import language_models as api
@@ -22,6 +22,7 @@ from lms_desktop.protocol.models import (
 )
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -64,7 +65,7 @@ class ModelsDialog(Dialog):
         )
         self.table.row_selected.connect(lambda _model: self._update_controls())
         self._details = label("", wrap=True)
-        self._source = named(QLineEdit(), "models.source", _("Hugging Face repository"))
+        self._source = named(LineEdit(), "models.source", _("Hugging Face repository"))
         self._source.setPlaceholderText(_("Another model from Hugging Face: owner/name"))
         self._source.setMaxLength(MAX_SOURCE_LENGTH)
         self._source.textChanged.connect(lambda _text: self._update_controls())

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
-from PySide6.QtWidgets import QLineEdit, QSpinBox, QWidget
+from PySide6.QtWidgets import QSpinBox, QWidget
 
 from lms_desktop.client.files.secret_files import remember_secret_file
 from lms_desktop.client.formatting import format_full_date
@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
@@ -40,7 +41,7 @@ class ProvisioningDialog(Dialog):
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         super().__init__(parent, "provisioning", _("Add a computer"), _("&Save as ..."), context.messages)
         self._session = context.session
-        self.label = named(QLineEdit(), "provisioning.label", _("Label"))
+        self.label = named(LineEdit(), "provisioning.label", _("Label"))
         self.label.setMaxLength(limits.MAX_NAME_LENGTH)
         self.label.setPlaceholderText(_("Lab computers"))
         self.kind = DropDown("provisioning.kind", _("Computer type"))
@@ -216,7 +217,7 @@ class RenameMachineDialog(Dialog):
         self._session = context.session
         self._machine = machine
         self._on_renamed = on_renamed
-        self.name = named(QLineEdit(machine.name), "rename_machine.name", _("Name"))
+        self.name = named(LineEdit(machine.name), "rename_machine.name", _("Name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
         self.name.selectAll()
         self.add(

@@ -29,6 +29,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.date_field import DateField
 from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
@@ -64,7 +65,7 @@ class RepairDialog(Dialog):
     def _build_keys_page(self) -> QWidget:
         self._sources = label("", "muted", wrap=True)
         self.key = RecoveryKeyEdit("repair.key")
-        self.username = named(QLineEdit(), "repair.username", _("Administrator username"))
+        self.username = named(LineEdit(), "repair.username", _("Administrator username"))
         self.passphrase = dialogs.secret_field("repair.passphrase", _("Administrator passphrase"))
         self.go_back = check_box("repair.go_back", _("&Go back to a date, and undo everything after it"))
         self.until = DateField("repair.until", _("Date and time"), "UTC", _("ddd d MMM yyyy, HH:mm"))

@@ -10,7 +10,7 @@ from functools import partial
 import msgspec
 from PySide6.QtCore import QSize, Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QLineEdit, QRadioButton, QWidget
+from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as sources_api
@@ -43,6 +43,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, FormErrorBanner, form_field
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
@@ -94,7 +95,7 @@ class ReplyForm(Card):
         )
         self.to_class.toggled.connect(lambda _: self._on_audience())
         self.public_question = named(
-            QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class")
+            LineEdit(), f"{name_prefix}.public_question", _("Question shown to the class")
         )
         self.public_question.setMaxLength(limits.MAX_TITLE_LENGTH)
         self.public_question.setPlaceholderText(_("Restate the question without personal details"))

@@ -5,11 +5,12 @@ from dataclasses import dataclass
 
 from PySide6.QtCore import QEvent, QObject, Qt, Signal
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
+from PySide6.QtWidgets import QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import button, named, plain_tooltip, relabel, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
@@ -63,7 +64,7 @@ class StudentPicker(QWidget):
         self._choices: Sequence[StudentChoice] = ()
         self._matches: Sequence[StudentChoice] = ()
         self._page_count = 0
-        self.field = named(QLineEdit(), "scripts.student", _("Assign to"))
+        self.field = named(LineEdit(), "scripts.student", _("Assign to"))
         self.field.setPlaceholderText(_("Type a name"))
         self.field.textChanged.connect(self._on_typed)
         self.field.returnPressed.connect(self._choose)

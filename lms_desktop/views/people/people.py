@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QLineEdit, QWidget
+from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.audit import erasure
@@ -38,6 +38,7 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import Banner, MenuEntry, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -77,7 +78,7 @@ class PeoplePage(Page):
             icon_name="print",
             on_click=lambda: self._reset(api.filter_never_signed_in(self._accounts)),
         )
-        self.search = named(QLineEdit(), "people.search", _("Search by name, username or class"))
+        self.search = named(LineEdit(), "people.search", _("Search by name, username or class"))
         self.search.setPlaceholderText(_("Search by name, username or class"))
         self.search.setClearButtonEnabled(True)
         text_width = self.search.fontMetrics().horizontalAdvance(self.search.placeholderText())
@@ -295,9 +296,9 @@ class AddPersonDialog(Dialog):
         self._context = context
         self._session = context.session
         self._on_done = on_done
-        self.name = named(QLineEdit(), "add_person.name", _("Name"))
+        self.name = named(LineEdit(), "add_person.name", _("Name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
-        self.username = named(QLineEdit(), "add_person.username", _("Username"))
+        self.username = named(LineEdit(), "add_person.username", _("Username"))
         self.username.setMaxLength(limits.MAX_USERNAME_LENGTH)
         self.role = DropDown("add_person.role", _("Role"))
         for role, text in api.ROLE_LABELS.items():
@@ -334,12 +335,12 @@ class EditPersonDialog(Dialog):
         self._session = context.session
         self._person = person
         self._on_done = on_done
-        self.name = named(QLineEdit(person.name), "edit_person.name", _("Name"))
+        self.name = named(LineEdit(person.name), "edit_person.name", _("Name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
         self.surname = line_edit(
             "edit_person.surname", _("Last name"), person.surname, limits.MAX_NAME_LENGTH
         )
-        self.username = named(QLineEdit(person.username), "edit_person.username", _("Username"))
+        self.username = named(LineEdit(person.username), "edit_person.username", _("Username"))
         self.username.setMaxLength(limits.MAX_USERNAME_LENGTH)
         self.role = DropDown("edit_person.role", _("Role"))
         for role, text in api.ROLE_LABELS.items():

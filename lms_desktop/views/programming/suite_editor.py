@@ -48,6 +48,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import displayed_document
 from lms_desktop.views.widgets.dialogs import (
     Dialog,
     FormHost,
@@ -441,7 +442,7 @@ class SuiteForm(QWidget):
 
 def _exact_text(edit: QPlainTextEdit) -> str:
     """Return a field's text with its no-break spaces, which `toPlainText` would turn into spaces."""
-    return edit.document().toRawText().replace("\u2029", "\n").replace("\u2028", "\n")
+    return displayed_document(edit).toRawText().replace("\u2029", "\n").replace("\u2028", "\n")
 
 
 def _contents(case: CodeTest) -> _Contents:

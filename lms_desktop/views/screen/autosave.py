@@ -118,14 +118,21 @@ class _FieldAccessor(NamedTuple):
 
 
 _ACCESSORS = (
-    _FieldAccessor(QPlainTextEdit, "textChanged", QPlainTextEdit.toPlainText, QPlainTextEdit.setPlainText),
+    _FieldAccessor(
+        QPlainTextEdit,
+        "textChanged",
+        lambda field: field.toPlainText(),
+        lambda field, text: field.setPlainText(text),
+    ),
     _FieldAccessor(
         DueDateEdit,
         "dateTimeChanged",
         lambda field: field.dateTime().toString(Qt.DateFormat.ISODate),
         lambda field, text: field.setDateTime(QDateTime.fromString(text, Qt.DateFormat.ISODate)),
     ),
-    _FieldAccessor(QLineEdit, "textChanged", QLineEdit.text, QLineEdit.setText),
+    _FieldAccessor(
+        QLineEdit, "textChanged", lambda field: field.text(), lambda field, text: field.setText(text)
+    ),
     _FieldAccessor(QComboBox, "currentTextChanged", QComboBox.currentText, QComboBox.setCurrentText),
     _FieldAccessor(
         QSpinBox,

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from PySide6.QtWidgets import QLineEdit, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.machines import diagnostics as api
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -32,7 +33,7 @@ class DiagnosticsDialog(Dialog):
         assert isinstance(context.session.link, NodeClient)
         self._data_dir = context.session.link.data_dir
         relabel(self.cancel_button, _("&Done"))
-        self.machine = named(QLineEdit(), "doctor.machine", _("Troubleshoot an offline computer"))
+        self.machine = named(LineEdit(), "doctor.machine", _("Troubleshoot an offline computer"))
         self.machine.setPlaceholderText(_("Computer name, for example PC-07"))
         self.summary = Banner(_("Checking ..."), "accent")
         self.table: Table[api.Finding] = Table(

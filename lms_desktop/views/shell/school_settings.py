@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from PySide6.QtWidgets import QGridLayout, QLabel, QLineEdit, QPushButton, QTabWidget, QWidget
+from PySide6.QtWidgets import QGridLayout, QLabel, QPushButton, QTabWidget, QWidget
 
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.class_teachers import is_records_keeper
@@ -46,6 +46,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import check_box, form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH
@@ -86,7 +87,7 @@ class SchoolSettingsPage(Page):
             shortcut(self, keys, self._save_button.click)
 
     def _build_general_tab(self) -> list[LayoutItem]:
-        self.name = named(QLineEdit(), "school.name", _("School name"))
+        self.name = named(LineEdit(), "school.name", _("School name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
         self.zone = time_zone_combo("school.zone", _("School time zone"), self.context.zone)
         zone_hint = _("Existing due dates do not move. They are shown in the new time zone.")

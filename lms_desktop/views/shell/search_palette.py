@@ -8,7 +8,7 @@ from functools import cache, partial
 
 from PySide6.QtCore import QEvent, QObject, QSize, Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QListWidget, QListWidgetItem, QWidget
+from PySide6.QtWidgets import QCheckBox, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client import search as api
 from lms_desktop.client.courses.years import load_years
@@ -23,6 +23,7 @@ from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.search_commands import PaletteItem, load_commands
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import hbox, label, named, plain_tooltip, wrap_layout
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, request_help
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
@@ -82,7 +83,7 @@ class PaletteDialog(Dialog):
         self._commands: list[PaletteItem] = []
         self._help: HelpIndex | None = None
         self._entries: tuple[api.IndexedEntry, ...] = ()
-        self.field = named(QLineEdit(), "palette.query", _("Search"))
+        self.field = named(LineEdit(), "palette.query", _("Search"))
         self.field.setPlaceholderText(_("Pages, actions, courses, assignments, messages, people, help"))
         self.field.setMaxLength(api.MAX_QUERY_CHARS)
         self.field.textChanged.connect(lambda: self._update_results())

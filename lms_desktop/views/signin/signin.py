@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link, secret_field
 from lms_desktop.views.widgets.fields import PlainDigitsValidator, passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
@@ -161,7 +162,7 @@ class SignInView(QWidget):
         self.problem = FormErrorBanner(self)
         self.school_account = SchoolAccountPanel("signin.school_account")
         self.school_account.button.clicked.connect(self.school_account_chosen)
-        self.username = named(QLineEdit(), "signin.username", _("Username"))
+        self.username = named(LineEdit(), "signin.username", _("Username"))
         self.username.setPlaceholderText(_("e.g. ana.silva"))
         self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
         self.passphrase.setPlaceholderText(_("Words separated by spaces, or digits"))
@@ -176,7 +177,7 @@ class SignInView(QWidget):
             kind="link",
             on_click=lambda: self.set_invitation_mode(True),
         )
-        self.invitation_code = named(QLineEdit(), "signin.invitation_code", _("Invitation code"))
+        self.invitation_code = named(LineEdit(), "signin.invitation_code", _("Invitation code"))
         self.invitation_code.setPlaceholderText(_("Words separated by spaces, or digits"))
         for field in (self.passphrase, self.invitation_code):
             field.setValidator(PlainDigitsValidator(field))

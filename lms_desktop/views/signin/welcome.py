@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from PySide6.QtCore import QProcess, QTimer, Signal
-from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
+from PySide6.QtWidgets import QStackedWidget, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.roster.matching import username_stem
@@ -24,6 +24,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, help_link
 from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
@@ -121,13 +122,13 @@ class WelcomeView(QWidget):
         )
 
     def _build_create_page(self) -> QWidget:
-        self.school = named(QLineEdit(), "welcome.school", _("School name"))
+        self.school = named(LineEdit(), "welcome.school", _("School name"))
         self.zone = time_zone_combo("welcome.zone", _("School time zone"))
         self._suggested = suggest_locale(self.zone.currentText())
         self.language = LocaleField("welcome.locale", self._suggested.tag)
         self.zone.currentIndexChanged.connect(self._suggest_locale)
-        self.name = named(QLineEdit(), "welcome.name", _("Your name"))
-        self.username = named(QLineEdit(), "welcome.username", _("Your username"))
+        self.name = named(LineEdit(), "welcome.name", _("Your name"))
+        self.username = named(LineEdit(), "welcome.username", _("Your username"))
         self.name.textEdited.connect(self._suggest_username)
         self.create_problem = FormErrorBanner(self)
         self.create_button = button(

@@ -9,7 +9,6 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import (
     QCheckBox,
     QComboBox,
-    QLineEdit,
     QRadioButton,
     QTabWidget,
     QVBoxLayout,
@@ -54,6 +53,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown
@@ -524,7 +524,7 @@ class TutorSettingDialog(Dialog):
         for step, step_text in STEPS.items():
             self.steps.addItem(_(step_text), step)
         self.steps.setCurrentIndex(self.steps.findData(setting.steps))
-        self.reason = named(QLineEdit(setting.reason), f"{name}.reason", _("Reason"))
+        self.reason = named(LineEdit(setting.reason), f"{name}.reason", _("Reason"))
         self.reason.setMaxLength(limits.MAX_REASON_LENGTH)
         self.add(
             hbox(form_field(_("&Questions per hour"), self.per_hour, _("for each student")), None),

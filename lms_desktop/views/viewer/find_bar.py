@@ -7,7 +7,7 @@ from typing import cast
 
 from PySide6.QtCore import QEvent, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QTextCursor
-from PySide6.QtWidgets import QFrame, QLineEdit, QPlainTextEdit, QTextEdit
+from PySide6.QtWidgets import QFrame, QPlainTextEdit, QTextEdit
 
 from lms_desktop.documents.preview.document import PreviewDocument
 from lms_desktop.documents.preview.messages import FindRequest, TextSpan
@@ -16,6 +16,7 @@ from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.folding import FoldedText
 from lms_desktop.views.widgets.common import hbox, icon_button, label, named, shortcut
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 
@@ -27,7 +28,7 @@ class _FindBar(QFrame):
 
     def __init__(self, area: str) -> None:
         super().__init__()
-        self.field = named(QLineEdit(), f"{area}.find.words", _("Find in this document"))
+        self.field = named(LineEdit(), f"{area}.find.words", _("Find in this document"))
         self.field.setPlaceholderText(_("Find in this document"))
         self.field.setMaxLength(200)
         self.count = label("", "muted")

@@ -9,7 +9,6 @@ from PySide6.QtCore import QEvent, QObject, QSize, QSizeF, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QPalette, QResizeEvent, QTextCursor, QWheelEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
-    QLineEdit,
     QStackedWidget,
     QVBoxLayout,
     QWidget,
@@ -32,6 +31,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     wrap_layout,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import move_to_overflow
@@ -129,7 +129,7 @@ class PdfViewer(QWidget):
         self._next = icon_button(
             "chevron-right", f"{area}.next", _("Next page"), lambda: self.go_to(self.page + 1)
         )
-        self._page_field = named(QLineEdit(), f"{area}.page", _("Page number"))
+        self._page_field = named(LineEdit(), f"{area}.page", _("Page number"))
         self._page_field.setFixedWidth(48)
         self._page_field.setAlignment(Qt.AlignmentFlag.AlignCenter)
         self._page_field.returnPressed.connect(lambda: self.go_to(int(self._page_field.text() or self.page)))

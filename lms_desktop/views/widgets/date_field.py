@@ -18,6 +18,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, school_region
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import named, plain_tooltip, restyle
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 
@@ -107,7 +108,7 @@ def first_day_of_week(zone: str) -> Qt.DayOfWeek:
     return QLocale(QLocale.Language.AnyLanguage, territory).firstDayOfWeek()
 
 
-class DateField(QLineEdit):
+class DateField(LineEdit):
     """A date that can be typed, stepped by a day with Up and Down, or chosen in a calendar (F4 or Alt+Down).
 
     The accessors are named like those of `QDateTimeEdit`. They give the last valid value while the text is

@@ -47,6 +47,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.date_field import DateField, check_dates
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.focus import focus_next, recover_lost_focus
@@ -416,7 +417,7 @@ def check_box(object_name: str, text: str, *, checked: bool = False) -> QCheckBo
 
 def line_edit(object_name: str, accessible_name: str, text: str, max_length: int) -> QLineEdit:
     """Create a named single-line text field."""
-    edit = named(QLineEdit(text), object_name, accessible_name)
+    edit = named(LineEdit(text), object_name, accessible_name)
     edit.setMaxLength(max_length)
     return edit
 
@@ -635,7 +636,7 @@ def _main_window(widget: QWidget) -> _Window:
 
 def secret_field(object_name: str, accessible_name: str) -> QLineEdit:
     """Return a masked input field with input-method history and prediction disabled."""
-    edit = named(QLineEdit(), object_name, accessible_name)
+    edit = named(LineEdit(), object_name, accessible_name)
     edit.setEchoMode(QLineEdit.EchoMode.Password)
     hints = Qt.InputMethodHint.ImhHiddenText | Qt.InputMethodHint.ImhSensitiveData
     edit.setInputMethodHints(hints | Qt.InputMethodHint.ImhNoPredictiveText)

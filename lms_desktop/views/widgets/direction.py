@@ -11,6 +11,7 @@ from PySide6.QtGui import QColor, QGuiApplication, QKeyEvent, QPainter, QPalette
 from PySide6.QtWidgets import QLabel, QPlainTextEdit, QStyle, QStyledItemDelegate
 
 from lms_desktop.text.bidi import has_right_to_left, is_paragraph_rtl, is_phrase_rtl, isolate, strip_isolates
+from lms_desktop.views.widgets.composition import cancel_composition, displayed_document
 from lms_desktop.views.widgets.mnemonics import MnemonicStyle
 from lms_desktop.views.widgets.screen_reader import keep_caret
 
@@ -76,7 +77,10 @@ class BidiDelegate(QStyledItemDelegate):
 
 
 class PlainTextEdit(QPlainTextEdit):
-    """Aligns right-to-left text to the right. Qt keeps it at the left edge."""
+    """A multi-line field whose text includes what is being composed.
+
+    It aligns right-to-left text to the right. Qt keeps it at the left edge.
+    """
 
     def __init__(self, text: str = "") -> None:
         super().__init__(text)
@@ -87,8 +91,19 @@ class PlainTextEdit(QPlainTextEdit):
         super().setReadOnly(read_only)
         keep_caret(self)
 
+    def toPlainText(self) -> str:
+        return displayed_document(self).toPlainText()
+
+    def setPlainText(self, text: str) -> None:
+        cancel_composition(self)
+        super().setPlainText(text)
+
+    def clear(self) -> None:
+        cancel_composition(self)
+        super().clear()
+
     def _align(self) -> None:
-        is_rtl = is_phrase_rtl(self.toPlainText()[:_SAMPLE_CHARS], in_rtl=self.isRightToLeft())
+        is_rtl = is_phrase_rtl(super().toPlainText()[:_SAMPLE_CHARS], in_rtl=self.isRightToLeft())
         side = Qt.AlignmentFlag.AlignRight if is_rtl else Qt.AlignmentFlag.AlignLeft
         option = self.document().defaultTextOption()
         if option.alignment() != side:

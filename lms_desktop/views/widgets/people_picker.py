@@ -7,13 +7,14 @@ from dataclasses import dataclass
 
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
+from PySide6.QtWidgets import QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client.files.name_matching import LineMatch, PersonMatcher
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.text.folding import matches_query
 from lms_desktop.views.widgets.check_list import CheckRowDelegate
 from lms_desktop.views.widgets.common import button, label, named, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 PERSON_ROLE = Qt.ItemDataRole.UserRole
@@ -57,7 +58,7 @@ class PeoplePicker(QWidget):
         self.changed.connect(self.input_changed)
         self._choices: tuple[PersonChoice, ...] = ()
         self._empty_text = empty_text
-        self.search = named(QLineEdit(), f"{object_name}.search", _("Search by name or username"))
+        self.search = named(LineEdit(), f"{object_name}.search", _("Search by name or username"))
         hint_width = self.search.fontMetrics().horizontalAdvance(self.search.placeholderText())
         self.search.setMinimumWidth(hint_width + SEARCH_PADDING)
         self.search.setPlaceholderText(_("Search by name or username"))

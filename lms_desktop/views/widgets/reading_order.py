@@ -23,7 +23,6 @@ from PySide6.QtWidgets import (
     QGridLayout,
     QLabel,
     QLayout,
-    QLineEdit,
     QPlainTextEdit,
     QSplitter,
     QTabWidget,
@@ -32,6 +31,7 @@ from PySide6.QtWidgets import (
 )
 
 from lms_desktop.i18n import _
+from lms_desktop.views.widgets.composition import LineEdit
 
 _COMPOSITE_WIDGETS = (QAbstractSpinBox, QComboBox)
 """Widgets that are a single tab stop, because their inner editor forwards the focus to them."""
@@ -185,7 +185,7 @@ def _field_value(widget: QWidget) -> str:
             return _("selected") if widget.isChecked() else _("not selected")
         case QComboBox():
             return widget.currentData(Qt.ItemDataRole.AccessibleTextRole) or widget.currentText()
-        case QLineEdit():
+        case LineEdit():
             return widget.displayText()
         case QAbstractSpinBox():
             return widget.text()

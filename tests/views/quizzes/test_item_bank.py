@@ -33,6 +33,7 @@ from tests.support.quiz_items import ITEMS
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_new, switch_to
+from tests.views.input_method import compose
 from tests.views.school import open_session
 
 
@@ -82,6 +83,8 @@ def test_a_question_with_an_image_survives_closing_the_editor(omar: Actor, tmp_p
     omar.wait_for_text("No answer is marked as correct")
     for number in (1, 3):
         omar.find(f"item_dialog.options.{number}.correct").click()
+    compose(dialog.name, "जल")
+    compose(dialog.skills, "물")
     dialog.close()
     omar.settle()
     omar.choose_menu_item("bank.new", "bank.new.multiple_choice")
@@ -90,6 +93,7 @@ def test_a_question_with_an_image_survives_closing_the_editor(omar: Actor, tmp_p
     submit(omar, "item_dialog")
     item = omar.page.browser.table.selected_row().item
     assert [option.credit / FULL_CREDIT for option in item.body.options] == [0.5, -0.5, 0.5]
+    assert (item.name, item.skills) == ("जल", ("물",))
     (image,) = item.prompt().images
     assert Image.open(BytesIO(image.data)).size == (8, 8)
     assert item.text == f"![A square]({image.name})"

@@ -22,6 +22,7 @@ from tests.support.exams import EXAM, open_exam
 from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
+from tests.views.input_method import compose
 from tests.views.school import open_session
 
 
@@ -80,6 +81,15 @@ def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
     mia.find("receipt.save")
     (history,) = mia.run(load_attempt_histories(staff, quiz))
     assert [response.value() for response in history.submitted.save.answers.responses] == ["Lisbon"]
+
+
+def test_ending_an_exam_submits_the_syllable_being_composed(mia: Actor) -> None:
+    staff, quiz = begin(mia)
+    compose(mia.find(answer_field(mia)), "ल", committed="ज")
+    mia.run(proctoring.end_sitting(staff, quiz, [mia.window.session.person.number]))
+    mia.wait_for_text("Your answers have been received")
+    (history,) = mia.run(load_attempt_histories(staff, quiz))
+    assert [response.value() for response in history.submitted.save.answers.responses] == ["जल"]
 
 
 def test_exam_mode_applies_in_every_window_and_keeps_safety_help(

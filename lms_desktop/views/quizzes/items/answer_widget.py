@@ -19,6 +19,7 @@ from lms_desktop.text.bidi import is_paragraph_rtl
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named, vbox
+from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.fields import DropDown
 
 MAX_DROP_DOWN_CHARS = 60
@@ -38,7 +39,7 @@ class ClosedWheelDropDown(DropDown):
         event.ignore()
 
 
-class TextInput(QLineEdit):
+class TextInput(LineEdit):
     def __init__(self, object_name: str, accessible_name: str) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
