@@ -397,7 +397,7 @@ async def print_reports(page: Page, paths: list[Path]) -> None:
         _("Grade report"),
         tasks=page.tasks,
         messages=page.messages,
-        on_printed=partial(remember_printout, page.session),
+        on_sent=partial(remember_printout, page.session),
     )
 
 

@@ -11,7 +11,7 @@ from lms_desktop.client.files.printouts import RecoveryKitText, render_recovery_
 from lms_desktop.client.files.secret_files import remember_secret_file
 from lms_desktop.client.machines.setup import is_end_of_key, save_kit
 from lms_desktop.i18n import _
-from lms_desktop.views.viewer.printing import print_pdf
+from lms_desktop.views.viewer.printing import confirm_on_paper, print_pdf
 from lms_desktop.views.widgets.common import button, hbox, label, named, reserve_space
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import KEY_GROUPS, RecoveryKeyEdit
@@ -69,7 +69,7 @@ class RecoveryKitDialog(Dialog):
     async def _print(self) -> None:
         pdf = await render_recovery_kit(self._kit)
         await print_pdf(
-            self, pdf, _("Recovery kit"), tasks=self.tasks, messages=self.messages, on_printed=self._on_copied
+            self, pdf, _("Recovery kit"), tasks=self.tasks, messages=self.messages, on_sent=self._on_copied
         )
 
     def _choose_path(self) -> None:
@@ -87,6 +87,8 @@ class RecoveryKitDialog(Dialog):
         await self._on_copied(path)
 
     async def _on_copied(self, file: Path | None) -> None:
+        if file is None:
+            await confirm_on_paper(self, self.messages)
         self._groups_to_check = PRINTED_GROUPS_TO_CHECK
         if file is not None:
             await asyncio.to_thread(remember_secret_file, self._user_data, file)

@@ -366,7 +366,7 @@ class PrintTestDialog(Dialog):
             tasks=self.tasks,
             messages=self.messages,
             exact=exact,
-            on_printed=partial(remember_printout, self._context.session),
+            on_sent=partial(remember_printout, self._context.session),
         )
 
     def _show_printing(self, done: int, total: int) -> None:

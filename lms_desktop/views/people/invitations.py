@@ -16,7 +16,7 @@ from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.people.pending_access import PendingAccessBanner
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.viewer.printing import print_pdf
+from lms_desktop.views.viewer.printing import confirm_on_paper, print_pdf
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, was_suspended
 from lms_desktop.views.widgets.fields import DropDown
@@ -161,7 +161,7 @@ class InvitationsDialog(Dialog):
         return self._invitations
 
     def reject(self) -> None:
-        """Close the dialog, warning once if some codes are neither saved nor printed.
+        """Close the dialog, warning once if some codes are neither saved nor confirmed to be on paper.
 
         If it closes because the session locks, unsaved invitations reappear after unlocking.
         """
@@ -186,16 +186,19 @@ class InvitationsDialog(Dialog):
         )
 
     async def _print(self) -> None:
+        self._warned = False  # If this job fails, closing must warn again.
         printed = {invitation.username for invitation in self._selected()}
 
-        async def on_printed(file: Path | None) -> None:
+        async def on_sent(file: Path | None) -> None:
+            if file is None:
+                await confirm_on_paper(self, self.messages)
             self._printed |= printed
             if file is not None:
                 await asyncio.to_thread(remember_secret_file, self._context.session.user_data, file)
 
         pdf = await self._render_pdf()
         await print_pdf(
-            self, pdf, _("Invitations"), tasks=self.tasks, messages=self.messages, on_printed=on_printed
+            self, pdf, _("Invitations"), tasks=self.tasks, messages=self.messages, on_sent=on_sent
         )
 
     def _choose_save_path(self) -> None:

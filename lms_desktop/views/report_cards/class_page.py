@@ -418,7 +418,7 @@ class ReportCardsPage(Page):
                     _("Report cards"),
                     tasks=self.tasks,
                     messages=self.messages,
-                    on_printed=partial(remember_printout, self.session),
+                    on_sent=partial(remember_printout, self.session),
                 )
             )
 

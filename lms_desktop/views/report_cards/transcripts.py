@@ -144,7 +144,7 @@ class TranscriptsPage(Page):
                 _("Academic transcript"),
                 tasks=self.tasks,
                 messages=self.messages,
-                on_printed=partial(remember_printout, self.session),
+                on_sent=partial(remember_printout, self.session),
             )
 
     def _choose_path(self) -> None:

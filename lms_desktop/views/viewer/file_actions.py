@@ -197,7 +197,7 @@ class FileActions:
             title,
             tasks=self._tasks,
             messages=self._context.messages,
-            on_printed=partial(remember_printout, self._context.session),
+            on_sent=partial(remember_printout, self._context.session),
         )
 
     def buttons(self, area: str, name: FileLabel, fetch: FetchBytes) -> tuple[QPushButton, ...]:

@@ -19,8 +19,8 @@ from lms_desktop.documents.preview.document import PreviewDocument
 from lms_desktop.documents.preview.messages import RenderedPage, RenderRequest
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.system.limited_process import ResourceLimitError
-from lms_desktop.views.widgets.common import named
-from lms_desktop.views.widgets.dialogs import install_session_shortcuts
+from lms_desktop.views.widgets.common import label, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, install_session_shortcuts
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
 
@@ -48,12 +48,13 @@ async def print_pdf(
     tasks: TaskScope,
     messages: Notifier,
     exact: ExactPrint | None = None,
-    on_printed: Callable[[Path | None], Awaitable[None]] | None = None,
+    on_sent: Callable[[Path | None], Awaitable[None]] | None = None,
 ) -> QPrintDialog:
     """Open the print dialog for a PDF and return it. If it is accepted, print in the background.
 
     The job belongs to `tasks`, so it is cancelled when that screen closes. Its status goes to `messages`.
-    When it has finished, `on_printed` gets the file to which the user printed, or None for a printer.
+    When it has finished, `on_sent` gets the file to which the user printed, or None for a printer.
+    Qt does not report that a printer refused a job, so use `confirm_on_paper` before discarding the original.
 
     Raises:
         FileWriteError: The data is not a readable PDF.
@@ -78,9 +79,9 @@ async def print_pdf(
 
     async def run_job() -> None:
         await _print(printer, data, title, messages, exact)
-        if on_printed is not None:
+        if on_sent is not None:
             file_name = printer.outputFileName()
-            await on_printed(Path(file_name) if file_name else None)
+            await on_sent(Path(file_name) if file_name else None)
 
     dialog.accepted.connect(lambda: tasks.start(run_job()))
     QDialog.open(dialog)  # QPrintDialog.open expects the C++ name of a slot
@@ -106,11 +107,27 @@ async def _print(
         stop.set()
         await asyncio.gather(job, return_exceptions=True)
         raise
-    destination = printer.outputFileName() or printer.printerName()
-    text = ngettext("Printed “{title}” ({n} page)", "Printed “{title}” ({n} pages)", pages).format(
-        title=title, n=pages
+    if printer.outputFileName():
+        path = Path(printer.outputFileName())
+        messages.success(_("Saved: {name}").format(name=path.name), hint=str(path.parent))
+        return
+    text = ngettext(
+        "Sent “{title}” to the printer ({n} page)", "Sent “{title}” to the printer ({n} pages)", pages
     )
-    messages.success(text, hint=destination)
+    messages.info(text.format(title=title, n=pages))
+
+
+async def confirm_on_paper(parent: QWidget, messages: Notifier) -> None:
+    """Ask whether a job that was sent to a printer came out. Anything but yes cancels the calling task."""
+    dialog = Dialog(parent, "on_paper", _("Did it print?"), _("I have every page"), messages, risk="visible")
+    text = _(
+        "The pages were sent to the printer. Check that they all came out and can be read, because they "
+        "cannot be shown again later. If not, print again or save them as a PDF."
+    )
+    dialog.add(label(text, wrap=True))
+    dialog.setAccessibleDescription(text)
+    relabel(dialog.cancel_button, _("Not printed"))
+    await dialog.ask()
 
 
 def print_pages(

@@ -14,6 +14,7 @@ from tests.support.accounts import reset
 from tests.support.polling import eventually
 from tests.views.actor import Actor, OpenApp
 from tests.views.school import open_session
+from tests.views.viewer.printers import send_to_refusing_printer
 
 
 @pytest.fixture
@@ -160,3 +161,20 @@ def test_reset_and_deactivation_are_pending_until_they_commit(ines: Actor) -> No
     ines.wait_until(lambda: "Pending:" not in ines.visible_text())
     assert accounts(ines)["mia"].is_revoked
     assert not accounts(ines)["zofia"].active
+
+
+def test_invitations_stay_until_they_are_confirmed_on_paper(
+    ines: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ines.press("nav.people")
+    ines.press("people.reset_many")
+    ines.find("reset.group").setCurrentText("All students")
+    ines.press("reset.ok", settle=False)
+    ines.reauthenticate()
+    ines.press("invitations.cancel")  # Its warning must not count for a later print job.
+    for answer in ("cancel", "ok"):
+        ines.press("invitations.print", settle=False)
+        send_to_refusing_printer(ines.dialog("print"), monkeypatch)
+        ines.press(f"on_paper.{answer}")
+        ines.press("invitations.cancel")
+    ines.wait_until_closed("invitations")

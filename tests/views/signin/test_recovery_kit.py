@@ -13,6 +13,7 @@ from lms_desktop.client.files.secret_files import list_secret_files
 from lms_desktop.views.machines.kit_sheet import RecoveryKitDialog
 from lms_desktop.views.widgets.notifications import Notifier
 from tests.views.runner import Runner, find
+from tests.views.viewer.printers import send_to_refusing_printer
 
 KEY = "AAAAA-BBBBB-CCCCC-DDDDD-EEEEE-FFFF0-GGGG1"
 
@@ -79,3 +80,17 @@ def test_saved_copy_is_remembered_and_checked_by_its_end(
     assert [file.path for file in list_secret_files(tmp_path / "user")] == [path]
     assert not is_accepted(dialog, run, "GGGG1")
     assert is_accepted(dialog, run, "ffffo ggggl")
+
+
+@pytest.mark.parametrize("is_on_paper", [False, True])
+def test_a_print_job_counts_as_a_copy_only_once_it_is_confirmed(
+    dialog: RecoveryKitDialog, run: Runner, monkeypatch: pytest.MonkeyPatch, is_on_paper: bool
+) -> None:
+    find(dialog, "kit.print").click()
+    run.until(lambda: dialog.findChild(QPrintDialog))
+    send_to_refusing_printer(dialog.findChild(QPrintDialog), monkeypatch)
+    run.until(lambda: dialog.findChild(QWidget, "on_paper"))
+    assert dialog.messages.history[-1].text == "Sent “Recovery kit” to the printer (1 page)"
+    find(dialog, "on_paper.ok" if is_on_paper else "on_paper.cancel").click()
+    run.until(lambda: not dialog.tasks.running)
+    assert is_accepted(dialog, run, "FFFF0-GGGG1") is is_on_paper

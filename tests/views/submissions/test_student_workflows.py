@@ -266,7 +266,7 @@ def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -
     dialog.printer().setOutputFileName(str(tmp_path / "printed.pdf"))
     dialog.printer().setResolution(80)
     dialog.done(QPrintDialog.DialogCode.Accepted)
-    mia.wait_until(lambda: any("Printed" in message.text for message in mia.window.messages.history))
+    mia.wait_until(lambda: any("Saved: " in message.text for message in mia.window.messages.history))
     assert (tmp_path / "printed.pdf").read_bytes().startswith(b"%PDF")
 
     viewer = FakeExternalViewer()

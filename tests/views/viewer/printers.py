@@ -1,8 +1,11 @@
-"""A printer that writes to a PDF file."""
+"""Stand-ins for a printer."""
 
 from pathlib import Path
 
-from PySide6.QtPrintSupport import QPrinter
+import pytest
+from PySide6.QtPrintSupport import QPrintDialog, QPrinter
+
+from lms_desktop.views.viewer import printing
 
 
 def pdf_printer(path: Path) -> QPrinter:
@@ -11,3 +14,10 @@ def pdf_printer(path: Path) -> QPrinter:
     printer.setOutputFileName(str(path))
     printer.setResolution(100)
     return printer
+
+
+def send_to_refusing_printer(dialog: QPrintDialog, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Accept the dialog. Nothing is printed and Qt reports no error, as when CUPS rejects a job."""
+    monkeypatch.setattr(printing, "print_pages", lambda *_arguments: 1)
+    dialog.printer().setOutputFileName("")
+    dialog.done(QPrintDialog.DialogCode.Accepted)

@@ -103,6 +103,6 @@ def test_print_dialog_prints_in_background_and_reports_success(run, themed_app, 
     dialog.printer().setResolution(100)
     dialog.done(QPrintDialog.DialogCode.Accepted)
     run.until(lambda: messages.history and messages.history[-1].tone == "success")
-    assert messages.history[-1].text == f"Printed “{title}” (2 pages)"
+    assert messages.history[-1].text == "Saved: out.pdf"
     assert len(pypdfium2.PdfDocument(tmp_path / "out.pdf")) == 2
     window.close()
