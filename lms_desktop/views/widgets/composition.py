@@ -47,11 +47,15 @@ class LineEdit(QLineEdit):
 
 
 def displayed_document(field: QPlainTextEdit | QTextEdit) -> QTextDocument:
-    """Return the field's document or, while text is being composed, a copy that contains that text."""
+    """Return the field's document or, while text is being composed, a copy that contains that text.
+
+    Read it at once, because the event loop deletes the copy.
+    """
     preedit = _preedit(field)
     if not preedit:
         return field.document()
     document = field.document().clone()
+    document.deleteLater()  # PySide does not free a clone when its last reference goes.
     block = field.textCursor().block()
     cursor = QTextCursor(document)
     cursor.setPosition(block.position() + block.layout().preeditAreaPosition())

@@ -31,8 +31,8 @@ from lms_desktop.views.widgets.common import (
     clear_layout,
     hbox,
     label,
+    more_button,
     named,
-    relabel,
     reserve_space,
     shortcut,
     vbox,
@@ -205,33 +205,28 @@ class ItemDialog(Dialog):
     def _add_details(self, *, is_correction: bool) -> None:
         points = _titled(self.points)
         points.setMaximumWidth(90)
-        self._more = button(_("More"), "item_dialog.more", on_click=self._toggle_more)
+        filing = reserve_space(wrap_layout(hbox(_titled(self.name), _titled(self.category), gap=12)))
+        self._more = more_button("item_dialog.more", filing)
+        self._more.toggled.connect(self._update_advanced)
         self._more.setToolTip(_("Name, category, and each answer's credit and feedback"))
-        self._filing = reserve_space(wrap_layout(hbox(_titled(self.name), _titled(self.category), gap=12)))
-        row = hbox(points, self._more, self._filing, gap=12, stretch=2)
+        row = hbox(points, self._more, filing, gap=12, stretch=2)
         row.setAlignment(self._more, Qt.AlignmentFlag.AlignBottom)
         details = wrap_layout(row)
         self.add(details)
         details.setVisible(not is_correction)
-        self._shows_more = is_correction
+        self._more.setChecked(is_correction)
         self._reveal_used_inputs()
         self.key.restored.connect(self._reveal_used_inputs)
         self.key.input_changed.connect(self._update_advanced)  # A new blank has inputs of its own.
 
-    def _toggle_more(self) -> None:
-        self._shows_more = not self._shows_more
-        self._update_advanced()
-
     def _reveal_used_inputs(self) -> None:
         if any(part.uses_advanced for part in self.key.parts):
-            self._shows_more = True
+            self._more.setChecked(True)
         self._update_advanced()
 
     def _update_advanced(self) -> None:
-        relabel(self._more, _("Less") if self._shows_more else _("More"))
-        self._filing.setVisible(self._shows_more)
         for part in self.key.parts:
-            part.show_advanced(self._shows_more)
+            part.show_advanced(self._more.isChecked())
 
     def _create_practice_fields(self, item: QuizItem) -> None:
         self.hints = HintsEditor(item.hints, self._locale)
