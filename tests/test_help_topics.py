@@ -75,5 +75,7 @@ def test_search_finds_the_section_for_the_role(role: Role, query: str, title: st
 def test_the_translated_page_names_the_buttons_as_the_app_does(language: str) -> None:
     with resource("translations", language, "LC_MESSAGES", "messages.po").open("rb") as file:
         labels = {str(message.string).replace("&", "").rstrip(".").strip() for message in read_po(file)}
-    text = (DOCUMENTATION / topics.translated_guide(language)).read_text("utf-8")
+    guide = topics.translated_guide(language)
+    assert guide is not None
+    text = (DOCUMENTATION / guide).read_text("utf-8")
     assert set(re.findall(r"\*\*(.+?)\*\*", text)) - labels == set()

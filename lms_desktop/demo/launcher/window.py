@@ -338,7 +338,8 @@ class DemoLauncherWindow(QWidget):
         self.tour.rows[POWER_OFF].button.setFocus()
         leader = self.watcher.leader
         if self._seed_step:
-            self.messages.info(_("The other computers are still joining."), hint=_("Try again in a moment."))
+            hint = _("Try again in a moment.")
+            self.messages.warning(_("The other computers are still joining."), hint=hint)
         elif leader is not None and self.school.node(leader.name).is_alive:
             self._toggle_power(leader.name)
         else:
