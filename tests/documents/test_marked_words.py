@@ -9,6 +9,7 @@ import pytest
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind, WordRange, number_annotations
 from lms_desktop.client.files.annotated_pdf import export_annotated_pdf
 from lms_desktop.client.submissions.typed_answers import check_answer
+from lms_desktop.documents.preview.content import PlainText
 from lms_desktop.documents.preview.decoders import decode_content
 from lms_desktop.text.prose import as_prose
 from lms_desktop.web.direction import with_directions
@@ -27,7 +28,7 @@ def mark(words: str, comment: str = "") -> Annotation:
 
 def marked_on_the_web(*marks: Annotation) -> list[str]:
     page = render_answer(TEXT, number_annotations(marks))
-    return [element.children[0] for element in page.walk() if element.tag in ("mark", "sup")]
+    return [str(element.children[0]) for element in page.walk() if element.tag in ("mark", "sup")]
 
 
 def test_web_page_numbers_comments_in_reading_order() -> None:
@@ -67,6 +68,7 @@ def test_paragraph_of_20_000_words_is_accepted_and_keeps_its_offsets() -> None:
     text = "droplets " * 20_000
     check_answer(text)
     content = decode_content("answer.txt", text.encode())
+    assert isinstance(content, PlainText)
     assert content.is_prose
     assert content.text.replace("\n", " ") == text
 
