@@ -29,7 +29,8 @@ from lms_desktop.assessment.text import item_html, item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.documents.preview.content import AttachedImage, Formula, Markup
 from lms_desktop.documents.preview.sanitizer import render_html
-from lms_desktop.import_export.questions.reader import QuestionFileError, read_questions
+from lms_desktop.import_export.questions.conversion import QuestionFileError
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.wire import Record
 

@@ -61,7 +61,10 @@ def main(arguments: Sequence[str]) -> int:
 def _add_print_arguments(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(run=_print_test)
     parser.add_argument(
-        "questions", type=Path, metavar="QUESTIONS", help=_("a GIFT, Aiken, Moodle XML or QTI file, or a PDF")
+        "questions",
+        type=Path,
+        metavar="QUESTIONS",
+        help=_("a Word, text, GIFT, Moodle XML or QTI file, or a PDF"),
     )
     parser.add_argument(
         "--out", type=Path, required=True, metavar="DIR", help=_("write the files to this folder")

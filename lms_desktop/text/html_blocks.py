@@ -15,7 +15,15 @@ from lms_desktop.text.html_policy import (
     BLOCK_TAGS,
     describe_cut,
 )
-from lms_desktop.text.html_styles import Css, StyleSheet, TextStyle, is_coloured, is_shaded, pixels
+from lms_desktop.text.html_styles import (
+    Css,
+    StyleSheet,
+    TextStyle,
+    colour_marks,
+    is_coloured,
+    is_shaded,
+    pixels,
+)
 from lms_desktop.text.markdown import TEX
 from lms_desktop.text.mathjax_output import needs_layout, read_mathjax
 from lms_desktop.text.mathml_markup import UnsupportedFormulaError
@@ -77,9 +85,13 @@ class Block(NamedTuple):
 
 
 class HtmlReader:
-    """Reads HTML as a browser would display it, and collects `notes` on whatever that loses."""
+    """Reads HTML as a browser would display it, and collects `notes` on whatever that loses.
 
-    def __init__(self, image: UrlHook, link: UrlHook) -> None:
+    With `marks_colours`, coloured text gets the marks of `colour_marks`, which Markdown cannot show.
+    """
+
+    def __init__(self, image: UrlHook, link: UrlHook, *, marks_colours: bool = False) -> None:
+        self._marks_colours = marks_colours
         self._find_image = image
         self._find_link = link
         self._styles = StyleSheet("")
@@ -129,7 +141,9 @@ class HtmlReader:
     def _container(self, element: Any, css: Css, style: TextStyle) -> Iterable[Block | Span]:
         """Read an element whose children are displayed."""
         tag = element.tag
-        if css and not (style.href or "code" in style.marks) and is_coloured(css) and _has_text(element):
+        if self._marks_colours and not style.href:
+            style = style._replace(marks=style.marks | colour_marks(css))
+        elif css and not (style.href or "code" in style.marks) and is_coloured(css) and _has_text(element):
             self.notes.append(_("Text colours were removed."))
         nodes = self._content(element, style)
         if "overline" in css.get("text-decoration", "") and _has_text(element):

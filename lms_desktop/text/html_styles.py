@@ -103,6 +103,12 @@ def is_coloured(css: Css) -> bool:
     return text == _WHITE or any(max(rgb) - min(rgb) > 80 for rgb in (text, background) if rgb)
 
 
+def colour_marks(css: Css) -> frozenset[str]:
+    """Return the marks "color" if text is coloured, and "mark" if it is highlighted."""
+    names = {"color": "color", "mark": "background"}
+    return frozenset(mark for mark, name in names.items() if is_coloured({name: css.get(name, "")}))
+
+
 def is_shaded(css: Css) -> bool:
     return min(_rgb(css.get("background", "")) or _WHITE) < 225
 

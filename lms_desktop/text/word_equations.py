@@ -46,6 +46,14 @@ def replace_word_equations(html: str) -> str:
     return output
 
 
+def equation_mathml(equation: Any) -> str:
+    """Convert an `m:oMath` element of a Word file. Raises `UnsupportedFormulaError` if it cannot."""
+    source = etree.tostring(equation, encoding="unicode", with_tail=False)
+    if re.search(r"<w:d?strike/>", source):
+        raise UnsupportedFormulaError
+    return _equations(re.sub(r' xmlns:\w+="[^"]*"|(?<=>)\n\s*(?=<)', "", source))
+
+
 def _without_picture(html: str) -> str:
     depth = 0
     for condition in _CONDITION.finditer(html) if _PICTURE.match(html) else ():

@@ -48,6 +48,7 @@ NAMES = (
     "spelling",
     "stalls",
     "terms",
+    "typed_tests",
     "upgrade",
 )
 
@@ -62,7 +63,7 @@ def main() -> int:
     parser.add_argument(
         "--folder",
         type=Path,
-        help="the data to use (answers, attention, checking, indexing, languages, paper)",
+        help="the data to use (answers, attention, checking, indexing, languages, paper, typed_tests)",
     )
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(

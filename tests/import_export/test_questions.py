@@ -15,8 +15,9 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marke
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.import_export.questions.conversion import QuestionFileError
 from lms_desktop.import_export.questions.html_text import TextImporter
-from lms_desktop.import_export.questions.reader import QuestionFileError, read_questions
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.wire import encode
 from tests import quiz_conformance
 from tests.quiz_conformance import Displayed

@@ -9,9 +9,11 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.quizzes.bank.bank_page import ItemBankPage
 from lms_desktop.views.quizzes.bank.browser import edit_question
 from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
+from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from tests.support.typed_tests import SCIENCE_TEST
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page
@@ -39,5 +41,9 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
         window,
         QuizPreviewDialog(page, context, await build_key(page.bank, record.content.plan), page.bank.locale),
     )
+    paste = PasteQuestionsDialog(page, context, page.bank)
+    paste.text.setPlainText(SCIENCE_TEST)
+    paste.submit()
+    await camera.capture_dialog("bank-paste", window, paste)
     export = Path(__file__).parents[1] / "import_export" / "exports" / "rexams_moodle_raw_key.xml"
     await camera.capture_dialog("bank-import", window, QuestionImportDialog(page, context, page.bank, export))

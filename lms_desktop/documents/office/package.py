@@ -104,6 +104,14 @@ class OfficePackage:
         related = self._related(next(part for part, other in self._parts.items() if other is root))
         return next((related.get(value) for key, value in element.items() if key.endswith("}" + name)), None)
 
+    def read_linked(self, link: str) -> bytes:
+        """Return the file that a relationship ID of the main part refers to, or b"" if there is none."""
+        main = next(part for part, root in self._parts.items() if root is self.main)
+        try:
+            return self._zip.read(self._targets(main)[link])
+        except KeyError:
+            return b""
+
     def find_all(self, *names: str) -> list[Element]:
         """Return the elements with these local names in all parts."""
         tags = ["{*}" + name for name in names]
@@ -138,12 +146,15 @@ class OfficePackage:
         name = self.odf_property(element, "font-name")
         return self._fonts.get(name) or name or self.odf_property(element, "font-family")
 
-    def _related(self, part: str) -> dict[str, Element]:
+    def _targets(self, part: str) -> dict[str, str]:
         folder, name = posixpath.split(part)
-        targets = {
+        return {
             link.get("Id"): posixpath.normpath(posixpath.join(folder, link.get("Target"))).lstrip("/")
             for link in self._parts.get(posixpath.join(folder, "_rels", f"{name}.rels"), ())
         }
+
+    def _related(self, part: str) -> dict[str, Element]:
+        targets = self._targets(part)
         return {key: self._parts[target] for key, target in targets.items() if target in self._parts}
 
     def _remove(self, elements: Iterable[Element], kind: str = "") -> None:

@@ -1,4 +1,4 @@
-"""Imports questions from GIFT, Aiken, Moodle XML and QTI, and exports them as Moodle XML and QTI 1.2.
+"""Imports questions from typed tests, GIFT, Moodle XML and QTI, and exports Moodle XML and QTI 1.2.
 
 Start with `reader.read_questions`, which recognises a file's format and calls the module for it. Each
 question gives one `conversion.ConvertedItem`: the converted question with notes on what changed, or the

@@ -13,11 +13,16 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
 from lms_desktop.assessment.types.blanks import FillInBlanks
 from lms_desktop.assessment.types.numeric import MAX_FIGURES, Numeric, NumericAnswer, exact_number
 from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
 from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
 from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.wire import encode
+
+
+class QuestionFileError(UserFacingError):
+    """A file has no readable questions."""
 
 
 class ConvertedItem(NamedTuple):

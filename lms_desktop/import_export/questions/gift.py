@@ -47,6 +47,19 @@ _RESTORED: Final = {ord(parked): "\n" if char == "n" else char for char, parked 
 _FORMAT: Final = re.compile(r"\s*\[(html|moodle|plain|markdown)\]")
 _HEADING: Final = re.compile(r"\s*(::.*::|\$CATEGORY:)")
 _GAP: Final = re.compile(r"\{([^{}]*)\}")
+_SYNTAX: Final = re.compile(
+    r"\{\s*+(?:[=~#%]|(?:T|F|TRUE|FALSE)\s*[}#]|\d*:[A-Z_]+:)|^[ \t]*+(?:::.*::|\$CATEGORY:)", re.MULTILINE
+)
+_LETTERED_LINE: Final = re.compile(r"(?m)^[-* \t(]*+[A-Ha-h][.)].*")
+_TYPED_QUESTION: Final = re.compile(r"(?im)^[-*# \t(]*+(?:(?:b|q?\d+)[.)]|question \d|answer:)")
+
+
+def is_gift(text: str) -> bool:
+    """Return whether a text is GIFT, and not a typed test that has braces in its code or formulas."""
+    typed = len(_TYPED_QUESTION.findall(text))
+    if not typed:
+        return bool(_SYNTAX.search(text) or re.search(r"\}\s*\Z|\{\s*\}", text))
+    return 2 * len(_SYNTAX.findall(_LETTERED_LINE.sub("", text))) > typed
 
 
 def read_gift(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:

@@ -18,21 +18,22 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.types.base import InvalidItemError
-from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.import_export.questions.aiken import AIKEN_ANSWER, read_aiken
 from lms_desktop.import_export.questions.conversion import (
     ConvertedItem,
+    QuestionFileError,
     content_key,
     convert_item,
     source_label,
 )
-from lms_desktop.import_export.questions.gift import read_gift
+from lms_desktop.import_export.questions.gift import is_gift, read_gift
 from lms_desktop.import_export.questions.html_text import FileFinder
 from lms_desktop.import_export.questions.moodle_xml import read_moodle_xml
 from lms_desktop.import_export.questions.qti3 import qti21_tag, rename_to_qti21
 from lms_desktop.import_export.questions.qti12 import read_qti12_item
 from lms_desktop.import_export.questions.qti21 import read_qti21_item
+from lms_desktop.import_export.questions.typed.items import convert_typed_test
+from lms_desktop.import_export.questions.typed.sources import TypedSource, is_word_file
 from lms_desktop.import_export.questions.xml_tree import Element, child_text, parse_questions
 
 MAX_IMPORT_BYTES: Final = 300_000_000
@@ -44,10 +45,6 @@ _QUESTION_TAGS: Final = {
         tag: tag for tag in ("assessmentItem", "assessmentTest", "qti-assessment-item", "qti-assessment-test")
     },
 }
-
-
-class QuestionFileError(UserFacingError):
-    """A file has no readable questions."""
 
 
 class QuizGroup(Struct, frozen=True):
@@ -95,17 +92,36 @@ def read_questions(data: bytes) -> Iterator[ConvertedItem]:
     Raises:
         QuestionFileError: The format is unknown, or the package is damaged or too large.
     """
-    if data.startswith(b"PK\3\4"):
+    if source := read_typed_file(data):
+        results = convert_typed_test(source)
+    elif data.startswith(b"PK\3\4"):
         archive = _ZipReader(data)
         results = _QuestionPackage(archive.entries, archive.read).questions()
     else:
         results = _QuestionPackage([""], lambda _name: data).questions()
     if (first := next(results, None)) is None:
         raise QuestionFileError(
-            _("No questions were found"), hint=_("Choose a GIFT, Aiken, Moodle XML or QTI file.")
+            _("No questions were found"), hint=_("Choose a Word, text, GIFT, Moodle XML or QTI file.")
         )
     yield first
     yield from results
+
+
+def is_typed_file(data: bytes) -> bool:
+    """Return whether a file is a Word document, or text in none of the formats that systems export."""
+    if data.startswith(b"PK\3\4"):
+        return is_word_file(data)
+    text = _decode(data)
+    return _is_text(text) and _root_tag(text) not in _QUESTION_TAGS and not is_gift(text)
+
+
+def read_typed_file(data: bytes) -> TypedSource | None:
+    """Return a file's text if it `is_typed_file`. Raises `QuestionFileError` for a damaged Word file."""
+    if is_word_file(data):
+        source = TypedSource()
+        source.read_word(data)
+        return source
+    return TypedSource(_decode(data)) if is_typed_file(data) else None
 
 
 def _decode(data: bytes) -> str:
@@ -126,13 +142,8 @@ def _root_tag(text: str) -> str:
     return match[1] if match else ""
 
 
-def _read_text(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:
-    if "\0" in text or text.lstrip().startswith(("<?xml", "<!", "%PDF", "{\\rtf")):
-        return
-    if len(AIKEN_ANSWER.findall(text)) > len(re.findall(r"\{\s*[=~#]", text)):
-        yield from read_aiken(text)
-    elif re.search(r"\{|::", text):
-        yield from read_gift(text, find_file)
+def _is_text(text: str) -> bool:
+    return "\0" not in text and not text.lstrip().startswith(("<?xml", "<!", "%PDF", "{\\rtf"))
 
 
 class _ZipReader:
@@ -216,7 +227,8 @@ class _QuestionPackage:
     def _read_document(self, name: str, kind: str, text: str) -> Iterator[ConvertedItem]:
         find_file = partial(self._find_file, name)
         if kind not in _QUESTION_TAGS:
-            yield from _read_text(text, find_file) if not name or name.lower().endswith(".gift") else ()
+            if _is_text(text) and (not name or name.lower().endswith(".gift")):
+                yield from read_gift(text, find_file)
             return
         if kind == "quiz" and not re.search(r"<question[\s>]", text):  # the settings of a Canvas quiz
             return

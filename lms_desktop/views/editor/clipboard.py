@@ -124,7 +124,7 @@ async def convert_with_images(
     for done, (name, source) in enumerate(sources.items()):
         on_progress(done, len(sources))
         try:
-            urls[name] = await save(await asyncio.to_thread(_read_image, source))
+            urls[name] = await save(await asyncio.to_thread(read_pasted_image, source))
         except ClientError as error:
             note = f"{error.message} {error.hint}"
             notes.append(f"{source.name}: {note}" if isinstance(source, Path) else note)
@@ -132,6 +132,15 @@ async def convert_with_images(
         return Conversion("\n\n".join(map(image_markdown, urls.values())), tuple(notes))
     conversion = await asyncio.to_thread(convert_html, pasted.html, urls.get)
     return Conversion(conversion.markdown, (*dict.fromkeys(notes), *conversion.notes))
+
+
+def linked_image(url: str) -> bytes | None:
+    """Return the content of an image in pasted HTML, if it came with the clipboard. Blocking."""
+    source = data_url_bytes(url) or _office_image(url)
+    try:
+        return read_pasted_image(source) if source else None
+    except ClientError:
+        return None
 
 
 def _office_image(url: str) -> Path | None:
@@ -148,7 +157,8 @@ def _office_image(url: str) -> Path | None:
     return path if is_inside else None
 
 
-def _read_image(source: ImageSource) -> bytes:
+def read_pasted_image(source: ImageSource) -> bytes:
+    """Return an image as a file's content. Raises `ClientError` if its file is unreadable. Blocking."""
     if isinstance(source, Path):
         return read_limited(source, MAX_UPLOAD_BYTES)
     if isinstance(source, bytes):

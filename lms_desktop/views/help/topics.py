@@ -132,6 +132,7 @@ DIALOG_TOPICS = {
     "course_import": "guides/moving-courses.md#import-it",
     "course_export": "guides/moving-courses.md#export-a-course",
     "item_dialog": "guides/writing-quizzes.md#write-a-question",
+    "paste_questions": "guides/writing-quizzes.md#paste-questions",
     "question_import": "guides/writing-quizzes.md#import-questions",
     "suite": "guides/autograding.md#write-tests",
     "autograde": "guides/autograding.md#autograde-a-class",

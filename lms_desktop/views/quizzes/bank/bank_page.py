@@ -11,6 +11,7 @@ from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.typed_tests import is_typed_test
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.oatutor.files import is_oatutor_archive
 from lms_desktop.school.outcomes import Changes
@@ -23,6 +24,7 @@ from lms_desktop.views.quizzes.bank.browser import (
     notify_saved,
 )
 from lms_desktop.views.quizzes.bank.import_export import QuestionExportDialog, QuestionImportDialog
+from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.quizzes.bank.question_generation import GenerateQuestionsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -83,7 +85,7 @@ class ItemBankPage(Page):
             EmptyState(
                 "question",
                 _("No questions yet"),
-                _("Write one, or import a GIFT, Aiken, Moodle XML or QTI file."),
+                _("Write one, paste a test, or import a Word, GIFT, Moodle XML or QTI file."),
             )
         )
         self.browser.table.row_activated.connect(self._edit)
@@ -126,6 +128,12 @@ class ItemBankPage(Page):
                 "bank.draft",
                 icon_name="tutor",
                 on_click=lambda: GenerateQuestionsDialog(self, self.context, self.bank).open(),
+            ),
+            button(
+                _("Paste questions ..."),
+                "bank.paste",
+                icon_name="copy",
+                on_click=lambda: PasteQuestionsDialog(self, self.context, self.bank).open(),
             ),
             button(_("Import ..."), "bank.import", icon_name="upload", on_click=self._import),
             self._export_button,
@@ -178,7 +186,7 @@ class ItemBankPage(Page):
         confirm(self, "bank.delete", prompt, self.messages, delete)
 
     def _import(self) -> None:
-        name_filter = _("Question files (*.xml *.zip *.imscc *.qti *.gift *.txt)")
+        name_filter = _("Question files (*.xml *.zip *.imscc *.qti *.gift *.txt *.md *.docx)")
         choose_file(
             self,
             _("Import questions"),
@@ -191,6 +199,10 @@ class ItemBankPage(Page):
             dialog = CourseImportDialog(self, self.context, self.bank.course)
             dialog.open()
             dialog.read(path)
+        elif await is_typed_test(path):
+            paste = PasteQuestionsDialog(self, self.context, self.bank)
+            paste.open()
+            paste.open_file(path)
         else:
             QuestionImportDialog(self, self.context, self.bank, path).open()
 

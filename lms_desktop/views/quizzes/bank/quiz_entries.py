@@ -28,6 +28,7 @@ from lms_desktop.views.quizzes.bank.browser import (
     format_question_count,
     new_question_button,
 )
+from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
@@ -40,8 +41,10 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     vbox,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -131,7 +134,9 @@ class QuizEntriesField(QWidget):
         self.table.setMinimumHeight(240)
         self.table.row_activated.connect(self._edit)
         self.table.row_selected.connect(self._update_buttons)
-        hint = _("Write a question, take some from the bank, or let each attempt draw its own.")
+        hint = _(
+            "Write a question, paste a test, take questions from the bank, or let each attempt draw its own."
+        )
         self._empty = Card(EmptyState("question", _("No questions yet"), hint))
         self._summary = label("", "muted")
         self._problem = Banner()
@@ -145,6 +150,7 @@ class QuizEntriesField(QWidget):
         )
         add_buttons = (
             new_question_button("coursework.new", context, bank, lambda key: self.add(FixedQuestion(key))),
+            button(_("Paste questions ..."), "coursework.paste", icon_name="copy", on_click=self._paste),
             button(_("From bank ..."), "coursework.pick", icon_name="plus", on_click=self._pick),
             button(
                 _("Random draw ..."),
@@ -155,7 +161,7 @@ class QuizEntriesField(QWidget):
         )
         self.setLayout(
             vbox(
-                hbox(*add_buttons, None, *self._row_buttons),
+                hbox(wrap_layout(FlowLayout(*add_buttons, align_left=True)), *self._row_buttons, stretch=0),
                 vbox(self.table, self._empty),
                 self._summary,
                 self._problem,
@@ -243,6 +249,11 @@ class QuizEntriesField(QWidget):
         entry = self.entries[index]
         item = self._bank.items.get(entry.item)
         self._replace(index, FixedQuestion(entry.item) if item and item.points != old_points else entry)
+
+    def _paste(self) -> None:
+        PasteQuestionsDialog(
+            self, self._context, self._bank, lambda ids: self.add(*map(FixedQuestion, ids))
+        ).open()
 
     def _pick(self) -> None:
         dialog = Dialog(

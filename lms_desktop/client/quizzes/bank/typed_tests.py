@@ -1,0 +1,98 @@
+"""Reads a typed test off the event loop, and adds its questions to the bank."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import QuizItem, normalise_category
+from lms_desktop.client.courses.images import store_image
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.images import embed_images
+from lms_desktop.client.session import WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.conversion import content_key
+from lms_desktop.import_export.questions.gift import is_gift
+from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, is_typed_file, read_typed_file
+from lms_desktop.import_export.questions.typed.items import PartSettings, TypedPart, read_typed_test
+from lms_desktop.import_export.questions.typed.sources import TypedSource
+
+_STEP: Final = 50  # questions between progress reports and chances to cancel
+
+
+async def is_typed_test(path: Path) -> bool:
+    """Return whether a file is a Word or text file. Raises `InvalidFileError` if it is unreadable."""
+    return await asyncio.to_thread(lambda: is_typed_file(read_limited(path, MAX_IMPORT_BYTES)))
+
+
+async def open_typed_test(path: Path) -> TypedSource:
+    """Read a Word or text file. Raises a `UserFacingError` for any other, or for a damaged one."""
+    source = await asyncio.to_thread(lambda: read_typed_file(read_limited(path, MAX_IMPORT_BYTES)))
+    if source is None:
+        raise InvalidInputError(
+            _("This is not a test in a Word (.docx) or text file."),
+            hint=_(
+                "Open it and copy its text. For another system's export, use Import in the question bank."
+            ),
+        )
+    return source
+
+
+async def store_pictures(bank: ItemBank, source: TypedSource) -> None:
+    """Store a source's pictures and put their URLs in its text. A damaged one is reported in its notes."""
+    for name, data in source.images.items():
+        try:
+            url = await store_image(bank.session, bank.course, data)
+        except InvalidInputError as error:
+            source.notes.append(f"{error.message} {error.hint}")
+            url = "unreadable"
+        source.text = source.text.replace(name, url)
+
+
+async def read_parts(text: str, on_progress: Callable[[int], None]) -> list[TypedPart]:
+    """Split a test into parts. Raises a `UserFacingError` if it is too long, or is GIFT."""
+    if await asyncio.to_thread(is_gift, text):  # Its keys would become part of the questions.
+        raise InvalidInputError(
+            _("This text is in GIFT format."),
+            hint=_("Save it as a file, and use Import in the question bank."),
+        )
+    reader = read_typed_test(text)
+    parts: list[TypedPart] = []
+    while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
+        parts += step
+        on_progress(len(parts))
+    return parts
+
+
+async def add_parts(
+    bank: ItemBank, parts: Sequence[tuple[TypedPart, PartSettings]], *, category: str, shuffle: bool
+) -> tuple[list[int], WriteResult | None]:
+    """Add questions, all or none. One that the bank already has is not added again.
+
+    Returns:
+        The ID of each part's question, and the write's result unless nothing was new.
+
+    Raises:
+        InvalidInputError: A question has no key or is otherwise not valid, or the bank is full.
+    """
+    items: list[QuizItem] = []
+    for part, settings in parts:
+        converted = await asyncio.to_thread(part.convert, settings, shuffle=shuffle)
+        if converted.item is None:
+            raise InvalidInputError(f"{converted.source}: {' '.join(converted.notes)}")
+        item = replace(converted.item, category=normalise_category(category))
+        items.append(await embed_images(bank.session, item))
+    await bank.load()
+    existing = bank.items
+    ids = await asyncio.to_thread(lambda: {content_key(item): key for key, item in existing.items()})
+    new = {content_key(item): item for item in items if content_key(item) not in ids}
+    result = None
+    if new:
+        added, result = await bank.add(list(new.values()))
+        ids.update(zip(new, added, strict=True))
+    return [ids[content_key(item)] for item in items], result

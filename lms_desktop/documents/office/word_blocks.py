@@ -1,0 +1,229 @@
+"""Reads a Word document as paragraphs and tables, with the list numbers that Word displays.
+
+Mammoth drops list numbers, equations and colours, and a test's answer key can depend on each of them.
+See ECMA-376 part 1, section 17.9, for numbering.
+"""
+
+import io
+import zipfile
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from lms_desktop.documents.office.conversion import OfficeError
+from lms_desktop.documents.office.odf_html import MAX_XML_BYTES
+from lms_desktop.documents.office.package import Element, OfficePackage, attribute, local_name
+from lms_desktop.documents.text.layout import MONOSPACE_FONT
+from lms_desktop.i18n import _
+from lms_desktop.text.html_blocks import Block, Span
+from lms_desktop.text.html_styles import colour_marks
+from lms_desktop.text.markdown import list_marker
+from lms_desktop.text.mathml_markup import UnsupportedFormulaError
+from lms_desktop.text.symbol_fonts import decode_symbols
+from lms_desktop.text.word_equations import equation_mathml
+
+_EMU_PER_PIXEL: Final = 9_525
+_LIST_LEVELS: Final = 9
+_OFF: Final = ("0", "false", "off", "none")
+_SWITCHES: Final = {"b": "b", "i": "i", "u": "u", "strike": "s"}
+_SCRIPTS: Final = {"superscript": "sup", "subscript": "sub"}
+_CHARACTERS: Final = {"tab": "\t", "ptab": "\t", "noBreakHyphen": "-"}
+_LIST_STYLES: Final = {"lowerLetter": "a", "upperLetter": "A", "lowerRoman": "i", "upperRoman": "I"}
+_LIST_ALPHABETS: Final = {
+    "russianLower": "абвгдежз",
+    "russianUpper": "АБВГДЕЖЗ",
+    "arabicAbjad": "أبجدهوزح",
+    "hindiVowels": "कखगघङचछज",
+}
+
+
+def read_word(data: bytes, add_image: Callable[[bytes], str | None]) -> tuple[list[Block], list[str]]:
+    """Return the blocks of a .docx file, and localised notes on what was lost. Blocking.
+
+    A list item is a paragraph that starts with its number. Empty paragraphs and tabs are kept.
+
+    Args:
+        add_image: Returns the URL for a picture's content, or None if it cannot be used.
+
+    Raises:
+        OfficeError: The file is damaged, too large or has a password.
+    """
+    try:
+        entries = zipfile.ZipFile(io.BytesIO(data)).infolist()
+        parts = (entry for entry in entries if entry.filename.lower().endswith((".xml", ".rels")))
+        if sum(part.file_size for part in parts) > MAX_XML_BYTES:
+            raise OfficeError("large")
+        package = OfficePackage(data)
+        reader = _WordReader(package, add_image)
+        blocks = list(reader.blocks(package.main))
+    except Exception as error:  # a damaged package can make a parser raise anything
+        raise OfficeError("damaged") from error
+    if package.hidden or package.find_all("footnoteReference", "endnoteReference"):
+        reader.notes.append(_("Hidden text, comments and footnotes were left out."))
+    return blocks, list(dict.fromkeys(reader.notes))
+
+
+def _value(element: Element | None, child: str, default: str = "") -> str:
+    return default if element is None else attribute(element.find("{*}" + child), "val", default)
+
+
+class _WordNumbering:
+    """Counts list items. Lists that share a definition continue each other, unless one overrides a start."""
+
+    def __init__(self, package: OfficePackage) -> None:
+        self._package = package
+        self._lists = {attribute(item, "numId"): item for item in package.find_all("num")}
+        self._definitions = {
+            attribute(item, "abstractNumId"): item for item in package.find_all("abstractNum")
+        }
+        self._counts: dict[str, dict[int, int]] = {}  # by definition and level
+        self._started: set[tuple[Element, int]] = set()
+
+    def next_label(self, paragraph: Element) -> str:
+        """Count a paragraph and return its label, indented by its level, or "" if it is not a list item."""
+        owners = (paragraph, *self._package.styles(_value(paragraph, "pPr/{*}pStyle")))
+        list_id = next(filter(None, (_value(owner, "pPr/{*}numPr/{*}numId") for owner in owners)), "0")
+        depth = int(next(filter(None, (_value(owner, "pPr/{*}numPr/{*}ilvl") for owner in owners)), "0"))
+        numbering = self._lists.get(list_id)
+        if numbering is None or depth not in range(_LIST_LEVELS):
+            return ""
+        level = self._level(numbering, depth)
+        counts = self._count(numbering, depth)
+        label = _value(level, "lvlText")[:100]
+        if _value(level, "numFmt") == "bullet":
+            label = "•"
+        for outer in range(depth + 1):
+            style = _value(self._level(numbering, outer), "numFmt")
+            label = label.replace(f"%{outer + 1}", _format_number(style, counts.get(outer, 1)))
+        if label.isalnum():
+            label += "."
+        return f"{'  ' * depth}{label} " if label else ""
+
+    def _count(self, numbering: Element, depth: int) -> dict[int, int]:
+        counts = self._counts.setdefault(_value(numbering, "abstractNumId"), {})
+        restart = _value(_at_level(numbering, "lvlOverride", depth), "startOverride")
+        if depth not in counts or (restart and (numbering, depth) not in self._started):
+            counts[depth] = int(restart or _value(self._level(numbering, depth), "start", "1"))
+        else:
+            counts[depth] += 1
+        self._started.add((numbering, depth))
+        for deeper in range(depth + 1, _LIST_LEVELS):
+            counts.pop(deeper, None)
+        return counts
+
+    def _level(self, numbering: Element, depth: int) -> Element | None:
+        override = _at_level(numbering, "lvl", depth)
+        definition = self._definitions.get(_value(numbering, "abstractNumId"))
+        if style := _value(definition, "numStyleLink"):
+            linked = (other for other in self._definitions.values() if _value(other, "styleLink") == style)
+            definition = next(linked, None)
+        return _at_level(definition, "lvl", depth) if override is None else override
+
+
+def _at_level(parent: Element | None, name: str, depth: int) -> Element | None:
+    children = () if parent is None else parent.iter("{*}" + name)
+    return next((child for child in children if attribute(child, "ilvl") == str(depth)), None)
+
+
+def _format_number(style: str, number: int) -> str:
+    alphabet = _LIST_ALPHABETS.get(style, "")
+    if 0 < number <= len(alphabet):
+        return alphabet[number - 1]
+    return "" if style == "none" else list_marker(_LIST_STYLES.get(style, ""), number)
+
+
+class _WordReader:
+    def __init__(self, package: OfficePackage, add_image: Callable[[bytes], str | None]) -> None:
+        self._package = package
+        self._add_image = add_image
+        self._numbering = _WordNumbering(package)
+        self._text_boxes: list[Element] = []
+        self.notes: list[str] = []
+
+    def blocks(self, parent: Element) -> Iterator[Block]:
+        for element in parent:
+            match local_name(element):
+                case "p":
+                    yield from self._paragraph(element)
+                case "tbl":
+                    yield Block("table", tuple(self.blocks(element)))
+                case "tr":
+                    yield Block("tr", tuple(self.blocks(element)))
+                case "tc":
+                    columns = _value(element, "tcPr/{*}gridSpan")
+                    attributes = (("colspan", columns),) if columns else ()
+                    yield Block("td", tuple(self.blocks(element)), attributes=attributes)
+                case _:
+                    yield from self.blocks(element)
+
+    def _paragraph(self, paragraph: Element) -> Iterator[Block]:
+        text_boxes = self._text_boxes = []
+        label = Span("text", self._numbering.next_label(paragraph))
+        styles = self._package.styles(_value(paragraph, "pPr/{*}pStyle"))
+        is_heading = any(_value(style, "name").lower().startswith(("heading", "title")) for style in styles)
+        yield Block("h2" if is_heading else "p", spans=(label, *self._spans(paragraph)))
+        for text_box in text_boxes:
+            yield from self.blocks(text_box)
+
+    def _spans(self, parent: Element) -> Iterator[Span]:
+        for element in parent:
+            match name := local_name(element):
+                case "t" | "sym":
+                    yield self._text(element, parent)
+                case "br" | "cr":
+                    yield Span("break")
+                case "oMath":
+                    yield self._formula(element)
+                case "drawing" | "pict" | "object":
+                    yield from self._drawing(element)
+                case _ if name in _CHARACTERS:
+                    yield Span("text", _CHARACTERS[name], self._marks(parent))
+                case _ if name not in ("pPr", "rPr", "Fallback"):
+                    yield from self._spans(element)
+
+    def _text(self, element: Element, run: Element) -> Span:
+        font = attribute(element, "font") or attribute(self._package.run_property(run, "rFonts"), "ascii")
+        code = attribute(element, "char")
+        text = chr(int(code, 16)) if code else element.text or ""
+        marks = self._marks(run) | ({"code"} if MONOSPACE_FONT.search(font) else set())
+        return Span("text", decode_symbols(text, font), marks)
+
+    def _marks(self, run: Element) -> frozenset[str]:
+        def setting(name: str, key: str = "val") -> str:
+            element = self._package.run_property(run, name)
+            return "none" if element is None else attribute(element, key).lower()
+
+        marks = {mark for name, mark in _SWITCHES.items() if setting(name) not in _OFF}
+        if script := _SCRIPTS.get(setting("vertAlign")):
+            marks.add(script)
+        if setting("highlight") not in ("none", "white"):
+            marks.add("mark")
+        return colour_marks({"color": setting("color"), "background": setting("shd", "fill")}) | marks
+
+    def _formula(self, element: Element) -> Span:
+        try:
+            return Span("mathml", equation_mathml(element))
+        except UnsupportedFormulaError:
+            self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
+            return Span("text", f"[{_('Formula')}]")
+
+    def _drawing(self, element: Element) -> Iterator[Span]:
+        if attribute(element.find("{*}rect"), "hr") or element.find("{*}control") is not None:
+            return  # a horizontal line, or a radio button that was copied from a web page
+        text_boxes = element.findall(".//{*}txbxContent")
+        self._text_boxes += text_boxes
+        pictures = [
+            picture
+            for picture in element.iter("{*}blip", "{*}imagedata")
+            if not any(parent in text_boxes for parent in picture.iterancestors())
+        ]
+        links = (attribute(picture, "embed") or attribute(picture, "id") for picture in pictures)
+        urls = [self._add_image(self._package.read_linked(link)) for link in links]
+        width = int(attribute(element.find("*/{*}extent"), "cx", "0")) // _EMU_PER_PIXEL
+        description = attribute(element.find("*/{*}docPr"), "descr")
+        for url in filter(None, urls):
+            yield Span("image", description, src=url, width=width // len(urls))
+        if not all(urls) or not (urls or text_boxes):
+            self.notes.append(
+                _("Drawings and objects that could not be read are marked [Image]. Paste them as pictures.")
+            )
+            yield Span("text", f"[{_('Image')}]")

@@ -1,0 +1,244 @@
+"""Builds questions from a typed test and from the teacher's corrections."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from hashlib import sha256
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import AnyBody, QuizItem, option_letter, used_images
+from lms_desktop.assessment.prompts import ItemImage
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.essay import Essay
+from lms_desktop.assessment.types.multiple_choice import MultipleChoice, balanced_credits
+from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.conversion import (
+    ConvertedItem,
+    QuestionFileError,
+    convert_item,
+    source_label,
+)
+from lms_desktop.import_export.questions.typed.keys import (
+    KeyFinder,
+    StatedKey,
+    has_stray_options,
+    has_verdict,
+)
+from lms_desktop.import_export.questions.typed.labels import LETTER, LineKind, label_lines
+from lms_desktop.import_export.questions.typed.lines import COLOURS, OBJECT, read_lines, to_html, to_markdown
+from lms_desktop.import_export.questions.typed.sources import TypedSource
+from lms_desktop.import_export.questions.typed.structure import (
+    AnswerListSegment,
+    QuestionSegment,
+    Segment,
+    find_segments,
+)
+
+MAX_TYPED_CHARS: Final = 2_000_000
+_MAX_SHORT_ANSWER_WORDS: Final = 3
+_STORED_IMAGE: Final = re.compile(r"image:\w+|[0-9a-f]{16}\.\w+")
+
+PartKind = Literal["single_choice", "multiple_choice", "short_answer", "essay", "unused", "answer_list"]
+
+
+class PartSettings(Struct, frozen=True):
+    """What the teacher can change about a part of the test.
+
+    Attributes:
+        key: The indexes of the correct options.
+        answer: The key of a short answer.
+        is_included: It will be added. Unused text is added as a text without a question.
+    """
+
+    kind: PartKind
+    key: frozenset[int] = frozenset()
+    answer: str = ""
+    is_included: bool = True
+
+    @property
+    def is_choice(self) -> bool:
+        return self.kind in ("single_choice", "multiple_choice")
+
+    @property
+    def is_question(self) -> bool:
+        return self.kind not in ("unused", "answer_list")
+
+    @property
+    def needs_key(self) -> bool:
+        if self.kind == "short_answer":
+            return self.is_included and not self.answer.strip()
+        return self.is_included and self.is_choice and not self.key
+
+
+class TypedPart(Struct, frozen=True):
+    """A question, an answer list or unused text.
+
+    Attributes:
+        id: Stays the same while other parts of the text are edited, unless that changes its key.
+        line: Where it starts in the text, from 1.
+        source: Its lines as they were written, in HTML. It shows the key.
+        text: What students see, in Markdown, like `options`.
+        settings: As they were read.
+        origin: Where the key came from, or why the stated key was not used. Localised, like `notes`.
+    """
+
+    id: str
+    line: int
+    title: str
+    source: str
+    text: str
+    settings: PartSettings
+    options: tuple[str, ...] = ()
+    origin: str = ""
+    model_answer: str = ""
+    feedback: str = ""
+    notes: tuple[str, ...] = ()
+
+    def question_text(self, settings: PartSettings) -> str:
+        """Return what students read. Unless they choose among the options, those are the question's parts."""
+        text = self.text
+        for index, option in enumerate(() if settings.is_choice else self.options):
+            separator = "\n\n" if "\n" in option else " "
+            text += f"\n\n({option_letter(index).lower()}){separator}{option}"
+        return text
+
+    def convert(self, settings: PartSettings, *, shuffle: bool) -> ConvertedItem:
+        """Return the question without its images' content, or the reason why it is not valid. Blocking."""
+        item = QuizItem(self.question_text(settings), self._body(settings, shuffle), feedback=self.feedback)
+        return convert_item(source_label(self.title, self.line), lambda _texts: item)
+
+    def _body(self, settings: PartSettings, shuffle: bool) -> AnyBody:
+        correct = [index in settings.key for index in range(len(self.options))]
+        match settings.kind:
+            case "single_choice":
+                shares = [FULL_CREDIT * is_correct for is_correct in correct]
+                return SingleChoice(tuple(map(WeightedAnswer, self.options, shares)), shuffle)
+            case "multiple_choice":
+                shares = balanced_credits(correct)
+                return MultipleChoice(tuple(map(WeightedAnswer, self.options, shares)), shuffle)
+            case "short_answer":
+                return ShortAnswer((WeightedAnswer(settings.answer.strip(), FULL_CREDIT),))
+            case "essay":
+                return Essay(self.model_answer)
+        return TextOnly()
+
+
+def check_length(text: str) -> None:
+    """Raise `QuestionFileError` if a text is too long to read."""
+    if len(text) > MAX_TYPED_CHARS:
+        raise QuestionFileError(_("The test is too long"), hint=_("Add a part of it at a time."))
+
+
+def read_typed_test(text: str) -> Iterator[TypedPart]:
+    """Yield the parts of a test in order. Together they hold all its text. Raises like `check_length`."""
+    check_length(text)
+    segments = find_segments(label_lines(read_lines(text)))
+    keys = KeyFinder(segments)
+    copies: Counter[str] = Counter()
+    for segment in segments:
+        part = _question(segment, keys) if isinstance(segment, QuestionSegment) else _text_part(segment)
+        copies[part.id] += 1
+        yield replace(part, id=f"{part.id}/{copies[part.id]}/{part.origin}")
+
+
+def convert_typed_test(source: TypedSource) -> Iterator[ConvertedItem]:
+    """Convert a test that nobody reviews. Unused text and questions without keys are listed as skipped."""
+    parts = list(read_typed_test(source.text))
+    if not any(part.settings.is_question for part in parts):
+        return
+    images = [ItemImage(name, data) for name, data in source.images.items()]
+    for note in source.notes:
+        yield ConvertedItem(_("The whole file"), None, (note,))
+    for part in parts:
+        label = source_label(part.title, part.line)
+        if part.settings.kind == "unused":
+            yield ConvertedItem(label, None, (_("This text is not part of a question."),))
+        elif part.settings.needs_key:
+            yield ConvertedItem(label, None, (part.origin or _("No answer is marked as correct"),))
+        elif part.settings.is_question:
+            result = part.convert(part.settings, shuffle=True)
+            item = result.item and replace(result.item, images=used_images(images, [part.source]))
+            yield ConvertedItem(label, item, tuple(dict.fromkeys(result.notes + part.notes)))
+
+
+def _text_part(segment: Segment) -> TypedPart:
+    lines = [row.line for row in segment.rows]
+    source = to_html([line.with_colours_as_bold() for line in lines])
+    title = " ".join(" ".join(line.text for line in lines[:2]).replace(OBJECT, "…").split())[:120]
+    kind: PartKind = "answer_list" if isinstance(segment, AnswerListSegment) else "unused"
+    text = to_markdown(lines) if type(segment) is Segment else ""
+    digest = sha256(source.encode(errors="replace")).hexdigest()[:16]
+    return TypedPart(digest, lines[0].number, title, source, text, PartSettings(kind, is_included=False))
+
+
+def _question(question: QuestionSegment, keys: KeyFinder) -> TypedPart:
+    key = keys.key(question)
+    is_all_bold = all(
+        "b" in span.marks for line in question.stem for span in line.spans() if span.text.strip()
+    )
+    # Bold type may mark the answer, among options that were not recognised.
+    keeps_bold = question.options and not is_all_bold and not has_stray_options(question)
+    number = "" if question.number is None else f"{question.number}. "
+    words = " ".join(line.text for line in question.stem).replace(OBJECT, "…").split()
+    part = replace(
+        _text_part(question),
+        title=number + " ".join(words)[:120],
+        text=to_markdown(question.stem, COLOURS if keeps_bold else COLOURS | {"b"}),
+        settings=_settings(question, key),
+        options=keys.option_texts(question),
+        origin=key.origin,
+        model_answer=to_markdown(key.lines),
+        feedback=to_markdown(question.explanation),
+    )
+    # Any key will do to find what else is wrong with the question.
+    trial = part.convert(replace(part.settings, key=key.options or frozenset({0})), shuffle=False)
+    return replace(part, notes=(*trial.notes, *_warnings(question)))
+
+
+def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:
+    if question.options:
+        return PartSettings("multiple_choice" if len(key.options) > 1 else "single_choice", key.options)
+    if len(key.lines) != 1:
+        return PartSettings("essay")
+    (line,) = key.lines
+    answer = line.text.strip().removesuffix(".")
+    has_scripts = any(style.marks & {"sup", "sub"} for style in line.styles)
+    # Brackets, slashes and commas may offer alternatives, and a letter names an option that was not found.
+    is_literal = not re.search(rf"(?i)[{OBJECT}();]|^:|, |\D/| or |^{LETTER}$|^{LETTER}\. ", answer)
+    if is_literal and not has_scripts and len(answer.split()) <= _MAX_SHORT_ANSWER_WORDS:
+        return PartSettings("short_answer", answer=answer)
+    return PartSettings("essay")
+
+
+def _warnings(question: QuestionSegment) -> Iterator[str]:
+    letters = [option.row.ordinal for option in question.options if option.row.kind is LineKind.OPTION]
+    if letters != list(range(1, len(letters) + 1)):
+        yield _("The options are not lettered in order. Check that none is missing.")
+    if sum(bool(option.more) for option in question.options) == 1:
+        yield _("One option has extra lines. Check that they do not give away the answer.")
+    styles = {
+        style.marks - {"sup", "sub", "code", "i"}
+        for line in question.stem
+        for style in line.styles
+        if style.text.strip()
+    }
+    has_unclear_end = not question.options and (
+        len(styles) > 1 or (len(question.stem) > 1 and not question.answers)
+    )
+    has_unclear_start = (
+        question.number is None and len(question.stem) > 1 and not question.stem[0].follows_gap
+    )
+    if has_verdict(question.stem) or has_unclear_start or has_unclear_end:
+        yield _("Students will see all of this text. Check that it does not include the answer.")
+    pictures = {style.src for row in question.rows for style in row.line.styles if style.kind == "image"}
+    for url in sorted(pictures):
+        if not _STORED_IMAGE.fullmatch(url):
+            yield _("The image {name} is missing or unreadable. Add it in the editor.").format(name=url[:80])
+    if any(f"[{name}]" in row.line.text for row in question.rows for name in (_("Image"), _("Formula"))):
+        yield _("A picture or formula could not be read. Add it in the editor.")

@@ -1,0 +1,237 @@
+"""Shows each pasted question beside its source, and lets the teacher set its key."""
+
+from collections.abc import Sequence
+from string import ascii_uppercase
+
+import msgspec
+from msgspec.structs import replace
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QKeyEvent
+from PySide6.QtWidgets import QAbstractButton, QCheckBox, QLayout, QRadioButton, QWidget
+
+from lms_desktop.assessment.items import BODY_TYPES, option_letter
+from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.typed.items import PartSettings, TypedPart
+from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.widgets.common import (
+    Banner,
+    FramelessScrollArea,
+    HeightForWidthWidget,
+    add_to_layout,
+    clear_layout,
+    hbox,
+    label,
+    named,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import form_field, line_edit
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.tables import CellCheck, Column, Table
+
+
+class _PartsTable(Table[TypedPart]):
+    """Emits `option_typed(index)` for a letter or digit, instead of searching for it."""
+
+    option_typed = Signal(int)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        text = event.text().upper()
+        index = int(text) - 1 if text.isdecimal() else ascii_uppercase.find(text)
+        if not text or index < 0 or event.modifiers() & Qt.KeyboardModifier.AltModifier:
+            super().keyPressEvent(event)
+        elif not event.isAutoRepeat():  # A held key would answer the following questions too.
+            self.option_typed.emit(index)
+
+
+def _scrolling(layout: QLayout) -> QWidget:
+    inner = HeightForWidthWidget()
+    inner.setLayout(layout)
+    area = FramelessScrollArea(inner)
+    area.setWidgetResizable(True)
+    return area
+
+
+class PasteReview(QWidget):
+    """The parts of a test. Its input, which is autosaved, is the teacher's corrections."""
+
+    input_changed = Signal()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.setObjectName("paste_questions.review")
+        self.parts: Sequence[TypedPart] = ()
+        self._corrections: dict[str, PartSettings] = {}
+        self._boxes: list[QAbstractButton] = []
+        self.table = _PartsTable(
+            "paste_questions.parts",
+            _("Questions"),
+            [
+                Column(
+                    _("Question"), lambda part: part.title, check=CellCheck(self._is_included, self._toggle)
+                ),
+                Column(_("Key"), self._status, 110, tone=self._tone),
+            ],
+            identity=lambda part: part.id,
+            sortable=False,
+        )
+        self.table.row_selected.connect(lambda _part: self._show_selected())
+        self.table.option_typed.connect(self._type_key)
+        self._source = ItemText("paste_questions.source")
+        self._question = vbox()
+        self._origin = label("", "muted", wrap=True)
+        self._kind = DropDown("paste_questions.kind", _("Type"))
+        self._kind.activated.connect(self._change_kind)
+        source = vbox(label(_("Source"), "muted"), self._source, None)
+        question = vbox(self._kind, self._question, self._origin, None)
+        layout = hbox(gap=16, margins=(0, 10, 0, 0))
+        layout.addWidget(self.table, 4)
+        layout.addWidget(_scrolling(source), 3)
+        layout.addWidget(_scrolling(question), 3)
+        self.setLayout(layout)
+        self._show_selected()
+
+    def set_parts(self, parts: Sequence[TypedPart]) -> None:
+        self.parts = parts
+        self.table.set_rows(parts)
+        if parts and self.table.selected_row() is None and not self.select_missing_key():
+            self.table.select(next((part for part in parts if part.settings.is_question), parts[0]).id)
+        self._show_selected()
+
+    def settings(self, part: TypedPart) -> PartSettings:
+        return self._corrections.get(part.id, part.settings)
+
+    def select_missing_key(self, start: int = 0) -> bool:
+        """Select the first question from an index that needs a key, and return whether there is one."""
+        for part in self.parts[start:]:
+            if self.settings(part).needs_key:
+                self.table.select(part.id)
+                return True
+        return False
+
+    def input_text(self) -> str:
+        return msgspec.json.encode(self._corrections, order="deterministic").decode()
+
+    def restore_input(self, text: str) -> None:
+        self._corrections = msgspec.json.decode(text, type=dict[str, PartSettings])
+        self.set_parts(self.parts)
+
+    def _status(self, part: TypedPart) -> str:
+        settings = self.settings(part)
+        if settings.kind == "answer_list":
+            return _("Answer list")
+        if not settings.is_included:
+            return _("Not used")
+        if settings.needs_key:
+            return _("No key")
+        key = {"essay": _("Essay"), "unused": _("Text"), "short_answer": _("Short answer")}.get(
+            settings.kind, ", ".join(map(option_letter, sorted(settings.key)))
+        )
+        return _("{key} (check)").format(key=key) if part.notes else key
+
+    def _tone(self, part: TypedPart) -> str:
+        settings = self.settings(part)
+        if not settings.is_included:
+            return ""
+        if settings.needs_key:
+            return "danger"
+        return "warning" if part.notes else "success"
+
+    def _is_included(self, part: TypedPart) -> bool | None:
+        return None if part.settings.kind == "answer_list" else self.settings(part).is_included
+
+    def _toggle(self, part: TypedPart) -> None:
+        self._correct(part, is_included=not self.settings(part).is_included)
+
+    def _correct(self, part: TypedPart, **changes: object) -> None:
+        self._corrections[part.id] = replace(self.settings(part), **changes)
+        self.table.update_rows([part])
+        if part == self.table.selected_row():
+            self._show_key(part)
+        self.input_changed.emit()
+
+    def _change_kind(self) -> None:
+        if part := self.table.selected_row():
+            kind = self._kind.currentData()
+            key = self.settings(part).key
+            self._correct(
+                part, kind=kind, key=frozenset() if kind == "single_choice" and len(key) > 1 else key
+            )
+            self._show_selected()
+
+    def _choose(self, part: TypedPart, index: int) -> None:
+        settings = self.settings(part)
+        others = settings.key if settings.kind == "multiple_choice" else frozenset()
+        self._correct(part, key=others ^ {index})
+
+    def _type_key(self, index: int) -> None:
+        part = self.table.selected_row()
+        if part is None or index >= len(self._boxes):
+            return
+        self._choose(part, index)
+        if self.settings(part).kind == "single_choice":
+            self.select_missing_key(self.parts.index(part))
+
+    def _show_selected(self) -> None:
+        clear_layout(self._question)
+        self._boxes = []
+        self._origin.clear()
+        part = self.table.selected_row()
+        self._source.set_text(part.source if part else "")
+        self._kind.setVisible(part is not None and part.settings.is_question)
+        if part is None:
+            return
+        if part.settings.is_question:
+            self._show_question(part)
+        self._show_key(part)
+
+    def _show_question(self, part: TypedPart) -> None:
+        settings = self.settings(part)
+        self._kind.clear()
+        choice_kinds = ("single_choice", "multiple_choice") if part.options else ()
+        for kind in (*choice_kinds, "short_answer", "essay"):
+            self._kind.addItem(_(BODY_TYPES[kind].LABEL), kind)
+        self._kind.setCurrentIndex(self._kind.findData(settings.kind))
+        self._question.addWidget(ItemText("paste_questions.question", part.question_text(settings)))
+        if settings.is_choice:
+            add_to_layout(self._question, [self._option(part, index) for index in range(len(part.options))])
+        elif settings.kind == "short_answer":
+            answer = line_edit("paste_questions.answer", _("Answer"), settings.answer, MAX_ANSWER_LENGTH)
+            answer.textChanged.connect(lambda text: self._correct(part, answer=text))
+            self._question.addWidget(form_field(_("Answer"), answer))
+        if part.notes:
+            self._question.addWidget(Banner("\n".join(part.notes), "warning"))
+
+    def _option(self, part: TypedPart, index: int) -> QLayout:
+        letter = option_letter(index)
+        text = ItemText(f"paste_questions.label.{index}", part.options[index])
+        text.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        box = QRadioButton(letter) if self.settings(part).kind == "single_choice" else QCheckBox(letter)
+        named(box, f"paste_questions.option.{index}", f"{letter}. {text.accessibleName()}")
+        box.clicked.connect(lambda: self._choose(part, index))
+        text.clicked.connect(box.click)
+        self._boxes.append(box)
+        return hbox(box, text, stretch=1)
+
+    def _show_key(self, part: TypedPart) -> None:
+        settings = self.settings(part)
+        for index, box in enumerate(self._boxes):
+            box.setChecked(index in settings.key)
+        self._origin.setText(_describe_key(part, settings))
+
+
+def _describe_key(part: TypedPart, settings: PartSettings) -> str:
+    if settings.kind == "answer_list":
+        return _("Students will not see the answer list.")
+    if settings.kind == "unused":
+        return _(
+            "This is not part of a question. Tick its row to show it to students, as for a reading passage."
+        )
+    if settings.kind == "essay":
+        return _("You will grade this question by hand.")
+    if settings.needs_key:
+        hint = _("Click the correct option, or type its letter in the list.") if settings.is_choice else ""
+        return f"{part.origin}\n{hint}".strip()
+    if (settings.key, settings.answer) != (part.settings.key, part.settings.answer):
+        return _("You chose this key.")
+    return _("Source of the key: {source}").format(source=part.origin) if part.origin else ""

@@ -1,0 +1,251 @@
+"""Reading tests that were typed in Word, a text editor or a chatbot."""
+
+import random
+
+import pytest
+
+from lms_desktop.assessment.items import option_letter
+from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.import_export.questions.conversion import QuestionFileError
+from lms_desktop.import_export.questions.gift import is_gift
+from lms_desktop.import_export.questions.reader import read_questions, read_typed_file
+from lms_desktop.import_export.questions.typed.items import TypedPart, read_typed_test
+from lms_desktop.import_export.questions.typed.sources import TypedSource
+from tests.support.typed_tests import PICTURE, SCIENCE_TEST, list_item, word_file, word_run, word_test
+
+GAS = "Which gas do leaves take in?"
+ORGAN = "Which organ pumps blood?"
+TWO = f"1.\t{GAS}\na.\tCarbon dioxide\nb.\tNeon\n2.\t{ORGAN}\na.\tLiver\nb.\tHeart\n\n"
+
+
+def marked(form: str, text: str = TWO) -> str:
+    return text.replace("Carbon dioxide", form.format("Carbon dioxide")).replace(
+        "Heart", form.format("Heart")
+    )
+
+
+LAYOUTS = {
+    "explanations": f"Here is your quiz.\n\n1. {GAS}\nA) Carbon dioxide\nB) Neon\nAnswer: A\n"
+    f"Explanation: Leaves take it in.\n\n2. {ORGAN}\nA) Liver\nB) Heart\nAnswer: B\n",
+    "key in words": f"{GAS}\nA. Carbon dioxide\nB. Neon\nC. Argon\nAnswer: Carbon dioxide\n\n"
+    f"{ORGAN}\nA. Liver\nB. Heart\nAnswer: Heart\n",
+    "Aiken": f"{GAS}\nA. Carbon dioxide\nB. Neon\nANSWER: A\n{ORGAN}\nA. Liver\nB. Heart\nANSWER: B",
+    "Markdown with a brace": f"# Quiz {{draft}}\n\n### Question 1\n{GAS}\n\n- **A)** Carbon dioxide\n"
+    f"- **B)** Neon\n\n**Correct Answer:** A\n\n---\n\n### Question 2\n{ORGAN}\n\n- **A)** Liver\n"
+    "- **B)** Heart\n\n**Correct Answer:** B\n",
+    "one line": f"1. {GAS} (a) Carbon dioxide (b) Neon (c) Argon\nAns: (a)\n"
+    f"2. {ORGAN} (a) Liver (b) Heart (c) Lung Ans: (b)\n",
+    "columns": f"1. {GAS}\na. Carbon dioxide\tc. Argon\nb. Neon\td. Xenon\nANS: A\n"
+    f"2. {ORGAN}\na. Liver\tc. Lung\nb. Heart\td. Skin\nANS: B",
+    "numbered options": f"1. {GAS}\n1) Carbon dioxide\n2) Neon\nAnswer: 1\n"
+    f"2. {ORGAN}\n1) Liver\n2) Heart\nAnswer: 2",
+    "task list": f"1. {GAS}\n- [x] Carbon dioxide\n- [ ] Neon\n2. {ORGAN}\n- [ ] Liver\n- [x] Heart",
+    "no labels": f"1. {GAS}\n**Carbon dioxide**\nNeon\nArgon\n2. {ORGAN}\nLiver\n**Heart**\nLung",
+    "keys last": f"Name: ______\n{TWO}Answer key\n1. a\n2. b\n",
+    "keys on one line": f"{TWO}Answers: 1-A, 2-B",
+    "keys without a heading": f"{TWO}1. A\n2. B",
+    "keys in a table": f"{TWO}Answers\n| 1 | 2 |\n|---|---|\n| A | B |",
+    "keys with reasons": f"{TWO}Answer key\n1. A) Carbon dioxide - for sugar\n2. **B** - It is a pump.",
+    "no punctuation": marked(
+        "**{}**", TWO.replace("a.", "A").replace("b.", "B").replace(".", "")
+    ).expandtabs(),
+    "captions": f"Question: {GAS}\nOptions:\n1. Carbon dioxide\n2. Neon\nAnswer: 1\n"
+    f"Question: {ORGAN}\nOptions:\n1. Liver\n2. Heart\nAnswer: 2",
+    "from a PDF": marked("**{}**", TWO.replace("\n2.\t", " Question 2:\n")),
+    "titles": f"Plants\n1. {GAS}\n• **Carbon dioxide**\n• Neon\nAnimals\n1. {ORGAN}\n• Liver\n• **Heart**",
+    "ticks": marked("{} ✅"),
+    "words": marked("{} (correct)"),
+    "asterisks": marked("{} *"),
+    "bold": marked("**{}**"),
+}
+
+
+def questions(text: str) -> list[TypedPart]:
+    return [part for part in read_typed_test(text) if part.settings.is_question]
+
+
+def keys(text: str) -> list[str]:
+    return ["".join(map(option_letter, sorted(part.settings.key))) for part in questions(text)]
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_layout_gives_questions_and_keys_without_their_marks(layout: str) -> None:
+    items = [result.item for result in read_questions(LAYOUTS[layout].encode()) if result.item]
+    assert items[0].body.options[1].text == "Neon"
+    assert [
+        (item.text, [option.text for option in item.body.options if option.credit]) for item in items
+    ] == [
+        (GAS, ["Carbon dioxide"]),
+        (ORGAN, ["Heart"]),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("options", "answer", "key"),
+    [
+        ("Yeast|E. coli|Moss|Fern|Alga", "Answer: E. coli", "B"),
+        ("Yeast|Escherichia|Moss|Fern|Alga", "Answer: E. coli", ""),
+        ("Yeast|Escherichia|Moss|Fern|Alga", "Answer: E. Coli", ""),
+        ("Nucleus|Wall", "Answer: A Cell wall", ""),
+        ("C|Java|Go", "Answer: C", ""),
+        ("C|Java|Go", "ANSWER: C", "C"),
+        ("2|4|6", "Answer: 2", ""),
+        ("2|4|6", "Answer: 6", "C"),
+        ("5|-5", "Answer: -5", "B"),
+        ("5|-5", "Ans:-5", ""),
+        ("102|10<sup>2</sup>", "Answer: 10<sup>2</sup>", "B"),
+        ("Co|CO", "Answer: CO", "B"),
+        ("Same|Same", "Answer: Same", ""),
+        ("Red|Green|Blue", "Answer: A) Blue", ""),
+        ("Red|Green|Blue", "Answer: A) Blue, like the sky", ""),
+        ("Red|Green|Blue", "Answer: A and C", "AC"),
+        ("Red|Green|Blue", "Answer: A) Red\nC) Blue", "AC"),
+        ("Red|Green|Blue", "Answer: A) Red and C) Blue", ""),
+        ("Red|Green|Blue", "Answer: A) Red\nB) Green is wrong", ""),
+        ("Red|Green|Blue", "Answer: A or C", ""),
+        ("Red|Green|Blue", "Answer: D", ""),
+        ("Red|Green ✓|Blue", "Answer: A", ""),
+        ("Red\t✓ B) Green", "", "B"),
+        ("Red ✓|Green ✓", "", ""),
+        ("**Red**|**Green**", "Answer: A", "A"),
+        ("Red|Green\nB) Blue", "Answer: B", ""),
+        ("Red|Green", "Answer: B, A, B", ""),
+        ("✓ ✗|✗ ✗", "", ""),
+        ("print(answer)|echo", "", ""),
+        ("SELECT *|SELECT ALL", "", ""),
+        ("**Red**|**Green**|Blue", "", ""),
+        ("It is **not** red|Green", "", ""),
+    ],
+)
+def test_only_an_answer_with_one_reading_is_a_key(options: str, answer: str, key: str) -> None:
+    lines = [f"{option_letter(index)}) {text}" for index, text in enumerate(options.split("|"))]
+    assert keys("\n".join(["1. Which?", *lines, answer])) == [key]
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (f"{TWO}Answers\n1. b", ["", ""]),
+        (f"{TWO}3. Why?\n\nAnswers\n1. a\n2. b", ["A", "B", ""]),
+        (f"{TWO}3. Why?\n\nAnswers\n1. b\n2. Light", ["", "", ""]),
+        (f"{TWO}{TWO}Answers\n1. a\n2. b", ["", "", "", ""]),
+        (f"{TWO}{TWO}Answers\nPart A\n1. a\n2. b\nPart B\n1. b\n2. a", ["A", "B", "B", "A"]),
+        (f"{TWO}Answers\n1. a\n2. b\n\n{TWO}Answers\n1. b\n2. a", ["A", "B", "B", "A"]),
+        (f"{TWO}Answers: A, B", ["", ""]),
+        (f"{TWO}Answers\n| No | X | Y |\n|---|---|---|\n| 1 | A | B |\n| 2 | B | A |", ["", ""]),
+    ],
+)
+def test_an_answer_list_is_used_only_if_it_fits(text: str, expected: list[str]) -> None:
+    assert keys(text) == expected
+
+
+def test_rare_formatting_is_no_key_but_is_still_removed() -> None:
+    part = questions(TWO.replace("Neon", "**Neon**"))[0]
+    assert part.settings.needs_key
+    assert part.options == ("Carbon dioxide", "Neon")
+
+
+@pytest.mark.parametrize(
+    "options",
+    ["• **Red**\nor pink\n• **Green**\n• Blue", "Red ✓\na) Green ✓\nb) Blue", "a) Red\nb) Tan\nb) Blue ✓"],
+)
+def test_a_mark_is_no_key_if_options_were_missed(options: str) -> None:
+    assert keys(f"1. Which?\n{options}") == [""]
+
+
+def test_options_that_were_not_recognised_lose_their_mark() -> None:
+    (part,) = questions("1. Which?\n**Red**, Green, Blue")
+    assert part.text == "Which?\nRed, Green, Blue"
+    assert "does not include the answer" in part.notes[0]
+
+
+def test_an_initial_is_not_an_option() -> None:
+    first, second = questions(
+        "Which?\nA. B. subtilis\nB. Moss\nC. E. coli\nD. Yeast and E. coli\n\nE. coli is a\nA. virus\nB. cell"
+    )
+    assert first.options == ("B. subtilis", "Moss", "E. coli", "Yeast and E. coli")
+    assert second.text == "E. coli is a"
+
+
+def test_statements_code_and_formulas_stay_in_their_question() -> None:
+    first, second = questions(
+        "1. Which are true?\n1. Ice floats\n2. $x^2 < 0$\na) 1 only\nb) Both\n"
+        '2. What is shown?\n```python\nif x:\n    a. b = {}\n```\na) <b>"\\\\n"</b>\nb) 2**3**2'
+    )
+    assert "$x^2 < 0$" in first.text
+    assert second.text == "What is shown?\n\n```python\nif x:\n    a. b = {}\n```"
+    assert list(map(item_plain_text, second.options)) == ['<b>"\\\\n"</b>', "2**3**2"]
+
+
+def test_a_question_without_options_is_a_short_answer_or_an_essay() -> None:
+    text = "1. Capital?\nAnswer: Paris\n2. Why?\nAnswer: It lies on a river.\n3. Discuss."
+    short, with_notes, essay = (result.item for result in read_questions(text.encode()))
+    assert short.body.solution() == ("Paris",)
+    assert (with_notes.text, with_notes.body.grading_notes) == ("Why?", "It lies on a river.")
+    assert essay.body.kind() == "essay"
+
+
+def test_unused_text_and_missing_keys_are_reported() -> None:
+    skipped = [result.source for result in read_questions(SCIENCE_TEST.encode()) if not result.item]
+    assert skipped == ["Line 1: Year 8 science", f"Line 8: 2. {GAS}"]
+
+
+def test_every_word_of_any_text_is_in_one_part(seed: int) -> None:
+    generator = random.Random(seed)
+    lines = [line for text in LAYOUTS.values() for line in text.split("\n") if "|" not in line]
+    for _attempt in range(100):
+        text = "\n".join(generator.choices(lines, k=20))
+        shown = "".join(item_plain_text(part.source) for part in read_typed_test(text))
+        assert list(filter(str.isalnum, shown)) == list(filter(str.isalnum, text)), text
+
+
+def test_braces_do_not_make_a_test_gift() -> None:
+    assert not is_gift("1. Which set is empty?\na) {}\nb) {T}")
+    assert is_gift("1. Ice floats. {T}\n\n2. Two and two? {#4}")
+
+
+@pytest.mark.parametrize(
+    "mark", ["<w:b/>", '<w:u w:val="single"/>', '<w:highlight w:val="yellow"/>', '<w:color w:val="FF0000"/>']
+)
+def test_a_word_file_keeps_its_content_but_not_the_marks_of_keys(mark: str) -> None:
+    picture, formula, without_key = (result.item for result in read_questions(word_test(mark)))
+    assert picture.prompt().fields[0].options == ("A root", "A leaf")
+    assert len(picture.prompt().images) == 1
+    assert formula.body.options[0].text == "10<sup>3</sup>"
+    assert "<mfrac>" in formula.body.options[1].text
+    assert [picture.body.solution(), formula.body.solution(), without_key] == [("1",), ("0",), None]
+
+
+def test_word_lists_continue_unless_they_restart() -> None:
+    data = word_file(*(list_item(0, word_run("Q"), list_id=list_id) for list_id in (1, 2, 3, 3)))
+    assert read_typed_file(data).text == "1. Q\n2. Q\n1. Q\n2. Q"
+
+
+def test_a_scan_is_shown_as_unused() -> None:
+    (part,) = read_typed_test(read_typed_file(word_file(list_item(0, PICTURE, list_id=0))).text)
+    assert "<img" in part.source
+    assert not part.settings.is_included
+
+
+def test_a_damaged_word_file_is_reported() -> None:
+    with pytest.raises(QuestionFileError, match="damaged"):
+        read_typed_file(word_file("<w:p>"))
+
+
+def test_pasted_word_lists_and_layout_tables_are_read() -> None:
+    item = '<p style="mso-list:l0 level{} lfo1"><span style="mso-list:Ignore">{}</span>{}</p>'
+    key = '<span style="background:yellow">H<sub>2</sub>O</span>'
+    source = TypedSource()
+    source.read_html(
+        item.format(1, "1.", "Water?")
+        + item.format(2, "a.", "Salt")
+        + item.format(2, "b.", key)
+        + item.format(1, "2.", "Which melts?")
+        + "<table><tr><td>Melts at</td><td>0</td></tr></table>"
+        + f"<table><tr><td>a.</td><td>{key}</td><td>b.</td><td>Salt</td></tr></table>",
+        lambda _url: None,
+    )
+    assert keys(source.text) == ["B", "A"]
+    second = questions(source.text)[1]
+    assert "<td>Melts at</td>" in second.text
+    assert second.options == ("H<sub>2</sub>O", "Salt")
