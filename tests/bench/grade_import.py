@@ -44,7 +44,12 @@ async def _measure(school: DemoSchool, path: Path, count: int) -> dict[str, floa
     admin = await school.create()
     teacher, _students = await school.add_people(admin)
     points = {f"pupil{number}": 1 + number % 20 for number in range(count)}
-    await people.add_people(admin, people=[people.NewPerson(name, f"{name} Lee") for name in points])
+    await people.add_people(
+        admin,
+        people=[people.NewPerson(name, f"{name} Lee") for name in points],
+        on_progress=lambda _done: None,
+        should_stop=lambda: False,
+    )
     students = tuple(row.person for row in await people.list_accounts(admin) if row.username in points)
     course = (await courses.create_course(teacher, Course("Maths", "M", ""))).record_id
     await courses.enrol(teacher, course=course, students=students)

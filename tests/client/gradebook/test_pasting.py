@@ -77,6 +77,10 @@ def test_only_a_block_of_grades_follows_the_row_order_and_says_so() -> None:
         "1|Nobody Here|7",
         "Mia|7",
         "yusuf|7",
+        "mia|7\n1|8",
+        "Name|Adm No\nMia Larsen|7",
+        "Roll|Name\n7|Mia Larsen",
+        "Name|Roll\nMia Larsen|1\nA|2\nB|3\nC|4\nD|5",
         "mia|7\nLarsen, Mia|8",
         "First name|Surname|Oral\nmia|jones|7",
         "5501|7\n5502|9",
@@ -86,6 +90,7 @@ def test_only_a_block_of_grades_follows_the_row_order_and_says_so() -> None:
         "Jo Otieno|7",
         "Mia Larsen|7\nLarsen, Mia|8",
         "yusuf|Mia Larsen|7",
+        "mia|Yusuf Demir|7",
         "Mia Larsen|7A|9",
         "Mia Larsen|1|2|3|4",
         "Name|Oral|Oral\nMia Larsen|7|8",
@@ -118,3 +123,9 @@ def test_a_list_number_does_not_become_a_grade_when_the_student_is_chosen() -> N
     assert plan("1|Mya Larson|7").sheet.roles == {}
     assert saved("1|Mya Larson|7", people={1: 0}) == ""
     assert saved("1|Mya Larson|7", people={1: 0}, roles={"0": (2,)}) == "mia Oral 7"
+
+
+def test_a_heading_that_two_assignments_share_names_neither() -> None:
+    book = replace(BOOK, columns=tuple(replace(item, title="Test") for item in COLUMNS))
+    paste = GradePaste(book, "Name\tTest\nMia Larsen\t7", row=0, column=0, ids=IDS)
+    assert paste.plan(paste.sheet).edits == []
