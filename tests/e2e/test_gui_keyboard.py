@@ -24,7 +24,7 @@ def test_first_week_tasks_work_by_keyboard_only(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(bool(missing_tools()) or not shutil.which("orca"), reason="needs Xvfb, xdotool and Orca")
-def test_blind_student_signs_in_reads_a_week_and_takes_a_quiz(tmp_path: Path) -> None:
+def test_blind_student_reads_a_week_takes_a_timed_quiz_and_hears_the_grade(tmp_path: Path) -> None:
     # A private bus and settings keep Orca away from the developer's desktop.
     wrapper = ("env", f"XDG_RUNTIME_DIR={tmp_path}", "GSETTINGS_BACKEND=memory", "dbus-run-session")
     speech = run_gui_scenario("tests.e2e.gui.screen_reader", tmp_path, timeout_s=TIMEOUT_S, wrapper=wrapper)

@@ -96,6 +96,9 @@ def test_different_formulas_differ_in_more_than_pauses(one: str, other: str) -> 
         ('<math aria-label="the mean"><mi>m</mi></math>', "the mean"),
         ("See ![a right triangle](a.png)", "See Image: a right triangle"),
         ("So <math><msup><mi>y</mi><mn>3</mn></msup></math>", "So y cubed"),
+        ('<ol type="a" start="2"><li>Add<li>Why?</ol>', "Item b: Add. Item c: Why? End of list."),
+        ("| t | v |\n|---|---|\n| | 2 |", "Table. Row 1: t, v. Row 2: blank, 2. End of table."),
+        ("Write ~~two~~ **one**.", "Write struck out: two, end struck out, one."),
     ],
 )
 def test_rich_text_is_spoken_with_its_signs_formulas_and_images(text: str, words: str) -> None:

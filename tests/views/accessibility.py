@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import fields
 from itertools import pairwise, product
+from unittest.mock import patch
 
 from PySide6.QtCore import QCoreApplication, QEvent, QObject, QPoint, QRect, Qt
 from PySide6.QtGui import QAccessible, QColor, QFontMetrics, QImage
@@ -14,13 +15,14 @@ from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractScrollArea,
     QComboBox,
-    QDialog,
     QLabel,
     QLineEdit,
+    QPlainTextEdit,
     QPushButton,
     QScrollArea,
     QTabWidget,
     QTextBrowser,
+    QTextEdit,
     QToolButton,
     QWidget,
 )
@@ -28,9 +30,9 @@ from shiboken6 import isValid
 
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
+from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import ElidedLabel
-from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.reading_order import tab_order
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH, MEASURED_ROWS, PADDING, TONE_ROLE, Table
 from lms_desktop.views.widgets.theme import PALETTES, theme
 from tests.views.contrast import MIN_CONTRAST, contrast_ratio
@@ -111,12 +113,13 @@ def apply_layouts() -> None:
 
 
 def find_accessibility_problems(root: QWidget) -> list[str]:
-    """Report label, tab order, clipping and contrast problems, one per line."""
+    """Report label, tab order, speech, clipping and contrast problems, one per line."""
     apply_layouts()
     image = root.grab().toImage()
     return (
         find_label_problems(root)
         + find_tab_order_problems(root)
+        + find_unheard_text(root)
         + find_clipped_widgets(root)
         + find_low_contrast_text(root, image)
     )
@@ -145,27 +148,6 @@ def find_invalid_wrappers(root: object, path: str = "window", seen: set[int] | N
     ]
 
 
-def _focus_order(root: QWidget) -> list[QWidget]:
-    """Return the widgets in tab order."""
-    if not isinstance(root, QDialog):
-        return list(tab_order(root, None))
-    order: list[QWidget] = []
-    widget = root.nextInFocusChain()
-    while widget is not None and widget is not root:
-        order.append(widget)
-        widget = widget.nextInFocusChain()
-    for widget in (root, *order):
-        widget.parentWidget()  # Shiboken mistakes the focus chain for ownership. This call resets it.
-    known = set(find_interactive_widgets(root))
-    order = [widget for widget in order if widget in known and widget.isEnabled()]
-    if isinstance(root, Dialog):  # Rotate the chain to start after the dialog's buttons.
-        ends = [order.index(button) for button in (root.submit_button, root.cancel_button) if button in order]
-        after = max(ends, default=-1) + 1
-        order = order[after:] + order[:after]
-        order = [widget for widget in order if widget not in (root.submit_button, root.cancel_button)]
-    return order
-
-
 def _geometry_in(widget: QWidget, root: QWidget) -> QRect:
     return QRect(widget.mapTo(root, QPoint(0, 0)), widget.size())
 
@@ -173,7 +155,7 @@ def _geometry_in(widget: QWidget, root: QWidget) -> QRect:
 def find_tab_order_problems(root: QWidget) -> list[str]:
     """Report where Tab moves up within a column or left within a row."""
     problems = []
-    order = _focus_order(root)
+    order = list(tab_order(root, None))
     scrolled = root.findChildren(QScrollArea)
     areas = {widget: [area for area in scrolled if area.isAncestorOf(widget)] for widget in order}
     for current, following in pairwise(order):
@@ -186,10 +168,41 @@ def find_tab_order_problems(root: QWidget) -> list[str]:
         back = same_line and new.right() < old.left()
         if up or back:
             direction = "up" if up else "back"
-            problems.append(
-                f"Tab goes {direction} from {current.objectName()!r} to {following.objectName()!r}"
-            )
+            start, end = (stop.objectName() or spoken_at(stop)[:40] for stop in (current, following))
+            problems.append(f"Tab goes {direction} from {start!r} to {end!r}")
     return problems
+
+
+def spoken_at(stop: QWidget) -> str:
+    """Return the name and description that Qt gives a screen reader for a widget."""
+    accessible = QAccessible.queryAccessibleInterface(stop)
+    return f"{accessible.text(QAccessible.Text.Name)} {accessible.text(QAccessible.Text.Description)}".strip()
+
+
+def find_unheard_text(root: QWidget) -> list[str]:
+    """Report visible text that Tab does not reach with a screen reader, or reaches out of order."""
+    with patch.object(QAccessible, "isActive", lambda: True):
+        stops = list(tab_order(root, None))
+        problems = find_tab_order_problems(root)
+    heard = _words(" ".join(map(spoken_at, stops)))
+    for *_ancestors, widget in walk_visible(root, [root]):
+        if widget in stops:
+            continue
+        if isinstance(widget, QLabel):
+            text = QAccessible.queryAccessibleInterface(widget).text(QAccessible.Text.Name)
+        elif isinstance(widget, RichTextView):
+            text = widget.spoken_text()
+        elif isinstance(widget, QTextEdit | QPlainTextEdit):
+            text = widget.toPlainText()
+        else:
+            continue
+        if _words(text) not in heard:
+            problems.append(f"a screen reader never says {text[:60]!r}")
+    return problems
+
+
+def _words(text: str) -> str:
+    return " ".join(re.findall(r"\w+", text))
 
 
 def find_clipped_widgets(root: QWidget) -> list[str]:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QEvent, QLocale, Qt, QTranslator
-from PySide6.QtGui import QDesktopServices
+from PySide6.QtGui import QAccessible, QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
@@ -21,6 +21,7 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets import screen_reader
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.support.templates import Templates
 from tests.views.actor import Actor
@@ -127,3 +128,12 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
         QDesktopServices, "openUrl", lambda url: paths.append(Path(url.toLocalFile())) or True
     )
     return paths
+
+
+@pytest.fixture
+def announcements(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Act as if a screen reader were running, and collect the messages that it is asked to speak."""
+    spoken: list[str] = []
+    monkeypatch.setattr(QAccessible, "isActive", lambda: True)
+    monkeypatch.setattr(screen_reader, "_speak", lambda _source, text: spoken.append(text))
+    return spoken

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from operator import attrgetter
-from typing import Any
+from typing import Any, cast
 
-from PySide6.QtCore import QSignalBlocker, Qt, QTimer, Signal
+from PySide6.QtCore import QObject, QSignalBlocker, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QFont, QGuiApplication, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
@@ -268,6 +268,9 @@ class GradebookModel(RowsModel[GradebookLine]):
         return super().flags(index) | Qt.ItemFlag.ItemIsEditable if is_editable else super().flags(index)
 
     def data(self, index: Index, role: int = _Role.DisplayRole) -> Any:
+        if role == _Role.AccessibleTextRole and index.isValid() and index.column() == self._leading_column():
+            # Orca reads the visible cells of a row, but not its header.
+            return f"{self._name_text(self.row_at(index.row()))}, {super().data(index, role)}"
         if role != _EDIT_ROLE:
             return super().data(index, role)
         if (number := self.item_number(index)) is None:
@@ -278,6 +281,11 @@ class GradebookModel(RowsModel[GradebookLine]):
         mark = line.cells[number].latest
         unit = "%" if item.is_override and mark.points is not None else ""  # a scale may use numbers too
         return edit.text if edit else mark_text(mark) + unit
+
+    def _leading_column(self) -> int:
+        """Return the column that is scrolled next to the names."""
+        table = cast(QTableView, QObject.parent(self))
+        return table.columnAt(table.viewport().width() - 1 if table.isRightToLeft() else 0)
 
     def copied_text(self, index: Index) -> str:
         """Return a cell's text for the clipboard. As in an export, an unreadable grade is not a blank."""

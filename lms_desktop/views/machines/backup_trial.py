@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.machines.backup_trial import TrialReport, try_backup
@@ -13,6 +13,7 @@ from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 
 
@@ -28,7 +29,7 @@ class BackupTrialDialog(Dialog):
         self._is_open = True
         self._key = RecoveryKeyEdit("backup_trial.key")
         self._result = Banner()
-        self._problems = named(QPlainTextEdit(), "backup_trial.problems", _("Problems"))
+        self._problems = named(PlainTextEdit(), "backup_trial.problems", _("Problems"))
         self._problems.setReadOnly(True)
         self._problems.setTabChangesFocus(True)
         self._problems.hide()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
-from PySide6.QtWidgets import QComboBox, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.files.file_names import summarize_names
@@ -18,8 +18,9 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.report_cards.seals import WithdrawalReason
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, list_row, named, pill, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, list_row, pill, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
+from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -109,7 +110,7 @@ class WithdrawCardsDialog(Dialog):
         if sheet.is_closed:
             text = _("Only a card that was signed after the term was closed can be withdrawn.")
             self.add(Banner(text, "warning"))
-        box = named(QComboBox(), "withdraw_cards.reason", _("Reason"))
+        box = DropDown("withdraw_cards.reason", _("Reason"))
         for reason, wording in WITHDRAWAL_REASONS.items():
             box.addItem(_(wording), int(reason))
         self.add(form_field(_("Reason"), box, _("Anyone who checks a copy of the card sees it.")))

@@ -142,6 +142,9 @@ class Page(QWidget):
     rerouted = Signal(object)
     """Emitted with the `Route` that now leads to this page, for example once a new item has an ID."""
 
+    loaded = Signal()
+    """Emitted when the content is first shown."""
+
     retitled = Signal(str)
     """Emitted with the text for the window's top bar, which otherwise shows the route's title."""
 
@@ -301,12 +304,15 @@ class Page(QWidget):
             self._show_placeholder(EmptyState("alert", message.text, message.hint, retry))
             return
         self._loading_timer.stop()
+        is_first_load = not self._loaded
         self._loaded = True
         self._needs_full_load = False
         if self._content is not None:
             self._stack.setCurrentWidget(self._content)
             QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # its target may only exist now
         clear_layout(self._placeholder)
+        if is_first_load:
+            self.loaded.emit()
 
     def _show_placeholder(self, widget: QWidget) -> None:
         clear_layout(self._placeholder)

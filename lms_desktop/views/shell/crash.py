@@ -18,13 +18,14 @@ from typing import TextIO
 
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import QApplication, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QApplication, QWidget
 
 from lms_desktop import __version__
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.views.widgets.common import button, hbox, label, named
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.theme import theme
 
@@ -50,7 +51,7 @@ class CrashDialog(Dialog):
             theme.apply_to(self)
         self.cancel_button.hide()
         details = f"LMS Desktop {__version__}\n{details}"
-        text = named(QPlainTextEdit(details), "crash.details", _("Details"))
+        text = named(PlainTextEdit(details), "crash.details", _("Details"))
         text.setReadOnly(True)
         text.setMinimumHeight(180)
         copy = button(

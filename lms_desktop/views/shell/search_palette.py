@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.dialogs import Dialog, request_help
 from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.screen_reader import announce
 
 VISIBLE_ROWS = 9
 MAX_HELP_RESULTS = 8
@@ -166,6 +167,7 @@ class PaletteDialog(Dialog):
             if step is not None and self.list.count():
                 line = min(max(self.list.currentRow() + step, 0), self.list.count() - 1)
                 self.list.setCurrentRow(line)
+                announce(self, self.list.currentItem().text())
                 return True
         return super().eventFilter(watched, event)
 

@@ -88,6 +88,7 @@ from lms_desktop.views.widgets.focus import recover_lost_focus
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
 from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.reading_order import heading_text
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
@@ -422,6 +423,7 @@ class Shell(QWidget):
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
         self.page.retitled.connect(self._title.set_full_text)
+        self.page.loaded.connect(self._update_title)
         self.page.rerouted.connect(self._on_rerouted)
         self._route = route
         self._update_title()
@@ -466,7 +468,7 @@ class Shell(QWidget):
             title = _("Hidden for the projector")
         self.setWindowTitle(title)
         if self.page is not None:
-            self.page.setAccessibleName(title)
+            self.page.setAccessibleName(heading_text(self.page) or title)
 
     def _focus_next_pane(self) -> None:
         inside = self.sidebar.isAncestorOf(self.focusWidget() or self)

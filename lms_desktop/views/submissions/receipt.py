@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import QGridLayout, QWidget
+from PySide6.QtWidgets import QGridLayout, QLabel, QWidget
 
 from lms_desktop.client.errors import SignedOutError
 from lms_desktop.client.files.blobs import FileEntry
@@ -31,6 +31,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.focus import read_aloud
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import describe_error
@@ -47,6 +48,7 @@ class ReceiptBox(QWidget):
         self._context = context
         self._tasks = tasks
         self._version: SubmissionRow | None = None
+        self._reads_next_card = False
         self.card: ReceiptCard | None = None
         self.error_banner = Banner("", "warning")
         self._card_layout = vbox()
@@ -89,6 +91,10 @@ class ReceiptBox(QWidget):
         self.card.setHidden(is_brief)
         self._line.setVisible(is_brief)
 
+    def read_when_loaded(self) -> None:
+        """Have a screen reader go to the next receipt that is shown."""
+        self._reads_next_card = True
+
     def _refresh(self) -> None:
         self._poll_timer.stop()
         self._tasks.start(self._load(self._version), key="receipt", on_error=self._on_load_error)
@@ -114,6 +120,7 @@ class ReceiptBox(QWidget):
         return True
 
     def _show(self, card: ReceiptCard | None) -> None:
+        is_being_read = any(text.hasFocus() for text in self.findChildren(QLabel))
         clear_layout(self._card_layout)
         before = self.card
         self.card = card
@@ -122,6 +129,9 @@ class ReceiptBox(QWidget):
             card.set_expanded(same and before.is_expanded)
             self._card_layout.addWidget(card)
         self._update_line()
+        if card is not None and (self._reads_next_card or is_being_read):
+            self._reads_next_card = False
+            read_aloud(self)
 
 
 class ReceiptCard(Card):

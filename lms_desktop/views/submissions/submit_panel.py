@@ -38,6 +38,7 @@ from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.focus import scroll_into_view
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.screen_reader import announce
 
 COMMIT_TIMEOUT_S = 600.0
 LEAVING_TIMEOUT_S = 5.0  # how long a student who is signing out waits for the commit
@@ -437,6 +438,7 @@ class SubmitPanel(Card):
         self._title.setText(_("Submitting"))
         self._status_label.setText(_pending_status_text(api.SubmissionProgress(item, 0, 0)))
         self._show_only(self.progress, self._status_label, self._pending_box)
+        announce(self._status_label, self._status_label.text())
         self._wait_task = self.tasks.start(
             self._wait_until_committed(item, typed_digest=typed_digest),
             key="follow",
@@ -452,8 +454,10 @@ class SubmitPanel(Card):
             timeout_s=COMMIT_TIMEOUT_S,
             on_progress=self._on_progress,
         )
-        if typed_digest and item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
-            await self.context.workspaces.typed_answer(self._assignment).clear(typed_digest)
+        if item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
+            self.receipt.read_when_loaded()
+            if typed_digest:
+                await self.context.workspaces.typed_answer(self._assignment).clear(typed_digest)
         self._pending_item = None
         self._on_changed()
 

@@ -162,7 +162,7 @@ def create_source_card(
     )
     card = RowButton(
         object_name,
-        _("Open {place}: {quote}").format(place=source.location, quote=quote.plain_text()),
+        _("Open {place}: {quote}").format(place=source.location, quote=quote.spoken_text()),
         content,
         kind="tile",
     )

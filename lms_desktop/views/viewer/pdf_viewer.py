@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 
 from PySide6.QtCore import QEvent, QObject, QSize, QSizeF, Qt, QTimer, Signal
-from PySide6.QtGui import QColor, QPalette, QResizeEvent, QTextCursor, QWheelEvent
+from PySide6.QtGui import QAccessible, QColor, QPalette, QResizeEvent, QTextCursor, QWheelEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
     QStackedWidget,
@@ -36,6 +36,7 @@ from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import move_to_overflow
 from lms_desktop.views.widgets.number_fields import IntegerValidator
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 
@@ -216,6 +217,8 @@ class PdfViewer(QWidget):
         self._show(result)
         if self.pages:
             self._after_open(page, quote)
+            if QAccessible.isActive() and not self._is_image:
+                self._set_text_mode(True, take_focus=False)
 
     async def append_image(self, data: bytes) -> bool:
         """Add an image below the open one, and return whether it could be read."""
@@ -418,21 +421,21 @@ class PdfViewer(QWidget):
 
     def toggle_text(self) -> None:
         """Switch between the rendered page and its plain text, which screen readers can read."""
-        self._is_text_mode = not self._is_text_mode and self.pages > 0
+        self._set_text_mode(not self._is_text_mode and self.pages > 0, take_focus=True)
+
+    def _set_text_mode(self, is_text_mode: bool, *, take_focus: bool) -> None:
+        self._is_text_mode = is_text_mode
         self._text_mode_button.setChecked(self._is_text_mode)
         self._text_task.stop()
         if self._is_text_mode:
-            self._text_task.start(self._change_to_text())
-        elif self.pages:
-            self._stack.setCurrentWidget(self.view)
-            self.view.setFocus()
+            self._text_task.start(self._show_text())
+        if self.pages:
+            had_focus = self._stack.currentWidget().hasFocus()
+            self._stack.setCurrentWidget(self.text if is_text_mode else self.view)
+            if take_focus or had_focus:
+                self._stack.currentWidget().setFocus()
         self._zoom_label.setText(f"{(self._text_zoom if self._is_text_mode else self.view.zoom) * 100:.0f} %")
         self._rotate_button.setEnabled(self.pages > 0 and not self._is_text_mode)
-
-    async def _change_to_text(self) -> None:
-        await self._show_text()
-        self._stack.setCurrentWidget(self.text)
-        self.text.setFocus()
 
     async def _show_text(self, span: TextSpan | None = None) -> None:
         """Show the current page's text, selecting `span` or otherwise the highlighted quote."""
@@ -452,6 +455,8 @@ class PdfViewer(QWidget):
             cursor.setPosition(utf16_offset(text, end), QTextCursor.MoveMode.KeepAnchor)
             self.text.setTextCursor(cursor)
             self.text.ensureCursorVisible()
+        if self.text.hasFocus():
+            announce(self, self.text.textCursor().block().text())
 
     def _set_zoom(self, factor: float) -> None:
         self.view.set_zoom(factor)

@@ -126,10 +126,11 @@ class RichTextView(QTextBrowser):
     def setAccessibleName(self, title: str) -> None:
         """Append the text while a screen reader is running. Orca speaks only the name of a text browser."""
         self._title = title
-        text = self._spoken_text() if QAccessible.isActive() else ""
+        text = self.spoken_text() if QAccessible.isActive() else ""
         super().setAccessibleName(title if text in ("", title) else f"{title}: {text[:MAX_SPOKEN_CHARS]}")
 
-    def _spoken_text(self) -> str:
+    def spoken_text(self) -> str:
+        """Return the content as a screen reader should speak it."""
         return spoken_text(self._content)
 
     def set_attachments(self, files: StoredFiles, document_name: str = "") -> None:

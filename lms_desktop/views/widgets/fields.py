@@ -120,6 +120,11 @@ class DropDown(QComboBox):
         named(self, object_name, accessible_name)
         if sys.platform == "linux":  # Qt reports the selected item as the name there
             self.setAccessibleDescription(self.accessibleName())
+        self.activated.connect(self._speak_choice)
+
+    def _speak_choice(self) -> None:
+        """Announce the new choice. Orca says nothing when an arrow key changes a closed list."""
+        announce(self, self.currentData(Qt.ItemDataRole.AccessibleTextRole) or self.currentText())
 
     def replace_items(self, entries: Iterable[tuple[str, object]]) -> None:
         """Replace all items but the first with (text, data) pairs, keeping the selection.

@@ -167,7 +167,7 @@ def _find_host(stops: list[_Stop], widget: QWidget, card: QWidget) -> _Stop | No
         return None
     last = stops[-1]
     is_in_button = last.widget is card and isinstance(card, QAbstractButton)
-    follows_label = last.card is card and isinstance(last.widget, QLabel)
+    follows_label = last.card is card and isinstance(last.widget, QLabel) and not _is_control(last.widget)
     return last if is_in_button or follows_label else None
 
 

@@ -16,18 +16,25 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QApplication, QTextBrowser
 
-from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.courses import course as courses
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.session import Session
 from lms_desktop.demo.content.plan import seed_light_week
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days
 from lms_desktop.import_export.questions.reader import read_questions
+from lms_desktop.resources import resource
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.people.people import list_people
 from tests.e2e.gui.driver import run_in_qt_loop
 from tests.e2e.gui.keyboard_driver import MAX_TAB_PRESSES, KeyboardDriver
 from tests.support.exams import open_exam
 from tests.support.polling import eventually
+from tests.views.camera import find_loaded_dialog
 from tests.views.school import open_window
 
 QUESTIONS = rb"""
@@ -36,6 +43,11 @@ Which value satisfies \(x - 1 < -3\)? {=\(-5\) ~\(2^2\)}
 Work out \(7^2\). {#49}
 
 Match the values. {=\(3^2\) -> \(9\) =\(2^3\) -> \(8\) =\(1-2\) -> \(-1\)}
+"""
+TIMED_QUESTIONS = b"""
+Which are mammals? {~%50%whale ~%50%bat ~%-100%owl}
+
+How many legs has a spider? {#8}
 """
 
 
@@ -95,6 +107,11 @@ class BlindStudent(KeyboardDriver):
                 heard = self.orca.speech
                 await asyncio.sleep(0.3)
         raise AssertionError(f"Orca never said {pattern!r}")
+
+    async def close_dialog(self) -> None:
+        await self.press("Return")
+        await eventually(lambda: self.active_window() is self.window)
+        await self.activate()  # as a window manager would
 
     async def choose(self, pattern: str) -> None:
         await self.move_to(pattern)
@@ -163,17 +180,81 @@ async def take_quiz(mia: BlindStudent) -> None:
     while answers:  # the prompts are shuffled
         await mia.move_to(f"combo box.*({'|'.join(answers)})")
         prompt = await mia.hear("|".join(answers))
-        await mia.move_to(f": {answers.pop(prompt)}", "Down")
+        await mia.move_to(rf"^{answers.pop(prompt)}\b", "Down")
     await mia.choose("Submit quiz")
     await mia.hear("You cannot change your answers")
-    await mia.press("Return")
-    await eventually(lambda: mia.active_window() is mia.window)
-    await mia.activate()  # as a window manager would
+    await mia.close_dialog()
     await mia.hear("You scored 3 of 3")
 
 
-async def prepare(school: DemoSchool) -> str:
-    """Create the course and return the student's invitation code."""
+async def open_by_search(mia: BlindStudent, title: str) -> None:
+    await mia.press("ctrl+k")
+    await mia.hear("Go to")
+    await eventually(lambda: find_loaded_dialog(mia.window, "palette"), "the search index")
+    await mia.write(title)
+    await mia.press("Up")
+    await mia.hear(f"{title}.*Science")
+    await mia.close_dialog()
+    await mia.settle()
+
+
+async def take_timed_quiz(mia: BlindStudent) -> None:
+    await open_by_search(mia, "Animals")
+    await mia.move_to("Animals.*due")
+    await mia.move_to("5 minutes")
+    await mia.press("Tab")
+    await mia.hear("Start attempt")
+    await mia.press("space")
+    await mia.hear("Question 1 of 2. Which are mammals")
+    await mia.hear(r"\d:\d\d left.*\d:\d\d left")  # the warning, and its repetition at a pause
+    await mia.press("ctrl+Next")
+    await mia.hear("Question 2 of 2. How many legs")
+    await mia.move_to("Your answer")
+    await mia.write("6")  # wrong, so that the grade differs from the maximum
+    await mia.press("ctrl+Prior")
+    await mia.hear("Question 1 of 2")
+    await mia.press("shift+Tab")
+    await mia.hear(r"Animals.*\d:\d\d left")
+    await mia.move_to("Select all that apply")
+    for _option in range(3):
+        await mia.press("Tab")
+        if await mia.hear("(whale|bat|owl) check box") != "owl":
+            await mia.press("space")
+            await mia.hear("checked")
+    await mia.choose("Submit quiz")
+    await mia.hear("You cannot change your answers")
+    await mia.close_dialog()
+    await mia.hear("Your answers have been received")
+
+
+async def read_grade(mia: BlindStudent) -> None:
+    await mia.choose("View receipt")
+    await mia.hear("Animals")
+    await mia.settle()
+    await mia.move_to("(?i)grade.*1 of 2")
+    await mia.choose("Review answers")
+    await mia.settle()
+    await mia.move_to("whale: selected")
+
+
+async def submit_file(mia: BlindStudent, path: Path) -> None:
+    await open_by_search(mia, "Fieldwork")
+    await mia.choose("Choose files")
+    await mia.enter_file_path(path)
+    await mia.activate()
+    await mia.hear("Submit push button")
+    await mia.move_to(path.stem, "shift+Tab")
+    await mia.press("alt+s")
+    await mia.hear("Submitted.*label")
+
+
+def build_key(questions: bytes, settings: QuizSettings) -> QuizKey:
+    bank = dict(enumerate(row.item for row in read_questions(questions) if row.item))
+    return build_quiz(QuizPlan(tuple(map(FixedQuestion, bank)), settings), bank, b"seed")
+
+
+async def prepare(school: DemoSchool) -> tuple[str, Session, int]:
+    """Create the course. Return the invitation code, the instructor's session and the timed quiz's ID."""
     administrator = await school.create_cluster()
     teacher, student = [
         await people.add_person(administrator, person=new) for new in (INSTRUCTOR, STUDENTS[0])
@@ -183,16 +264,18 @@ async def prepare(school: DemoSchool) -> str:
     [mia] = [row.person for row in await omar.query(list_people) if row.username == "mia"]
     await courses.enrol(omar, course=course, students=(mia,))
     await seed_light_week(omar, course, due_in_days(4, "17:00"))
-    bank = dict(enumerate(row.item for row in read_questions(QUESTIONS) if row.item))
-    plan = QuizPlan(tuple(map(FixedQuestion, bank)), QuizSettings(practice=True))
-    await open_exam(omar, course, key=build_quiz(plan, bank, b"seed"))
-    return student.code
+    await open_exam(omar, course, key=build_key(QUESTIONS, QuizSettings(practice=True)))
+    content = Assignment("Animals", "Work alone.", None, due_in_days(2, "17:00"), omar.zone, 0)
+    quiz_id = await publish_quiz(omar, course, content, build_key(TIMED_QUESTIONS, QuizSettings(minutes=5)))
+    homework = Assignment("Fieldwork", "Count the birds.", None, due_in_days(3, "17:00"), omar.zone, 1000)
+    await courses.add_assignment(omar, course=course, content=homework)
+    return student.code, omar, quiz_id
 
 
 async def play(folder: Path) -> None:
     school, orca = DemoSchool(folder / "school", ("A",)), Orca(folder)
     try:
-        code = await prepare(school)
+        code, omar, quiz_id = await prepare(school)
         await eventually(lambda: orca.speech, "Orca to start")
         mia = BlindStudent(school, open_window(school, "A"))
         mia.orca = orca
@@ -200,6 +283,11 @@ async def play(folder: Path) -> None:
         await sign_in(mia, code)
         await read_week(mia)
         await take_quiz(mia)
+        await take_timed_quiz(mia)
+        await QuizScorer(omar, quiz_id).finish()
+        await release_grades(omar, preview=await preview_release(omar, assignment=quiz_id))
+        await read_grade(mia)
+        await submit_file(mia, resource("courses", "sample-profile-1.pdf"))
         await mia.sign_out_and_close()
     finally:
         orca.process.kill()

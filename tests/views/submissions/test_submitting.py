@@ -30,7 +30,7 @@ from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e import lab
 from tests.support.polling import eventually
-from tests.views.accessibility import find_label_problems
+from tests.views.accessibility import find_label_problems, spoken_at
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 from tests.views.school import get_demo_person
@@ -486,3 +486,10 @@ def test_full_storage_nodes_are_named(zofia: Actor, monkeypatch: pytest.MonkeyPa
     )
     panel._on_progress(submit.SubmissionProgress(item, 50, 100, copies))
     assert "not enough disk space on B, C. Tell your instructor" in panel._status_label.text()
+
+
+@pytest.mark.usefixtures("announcements")
+def test_screen_reader_goes_to_the_receipt(zofia: Actor) -> None:
+    submit_file(zofia, SAMPLE)
+    zofia.wait_until(lambda: spoken_at(zofia.window.focusWidget()).startswith("Submitted"))
+    assert zofia.page.submit_panel.receipt.isAncestorOf(zofia.window.focusWidget())

@@ -292,3 +292,11 @@ def test_toolbar_has_accessible_names(reader: PdfViewer) -> None:
 def test_background_follows_theme(reader: PdfViewer) -> None:
     theme.apply("dark")
     assert reader.view.palette().dark().color().name() == theme.palette.sidebar
+
+
+def test_with_a_screen_reader_a_document_opens_as_text_with_a_caret(
+    announcements: list[str], reader: PdfViewer, run: Runner
+) -> None:
+    run.until(lambda: reader.text.isVisible() and reader.text.blockCount() > 1)
+    QTest.keyClick(reader.text, Qt.Key.Key_Down)
+    assert reader.text.textCursor().position() > 0

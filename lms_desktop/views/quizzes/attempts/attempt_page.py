@@ -18,7 +18,6 @@ from lms_desktop.client.quizzes.submitting import read_response_file, upload_res
 from lms_desktop.client.tutor.practice_results import AttemptResults, keeps_results, send_results
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.quizzes import list_attempts
 from lms_desktop.views.quizzes.attempts.attempt_status import (
@@ -27,6 +26,7 @@ from lms_desktop.views.quizzes.attempts.attempt_status import (
     notice_for,
     save_status,
 )
+from lms_desktop.views.quizzes.attempts.time_warning import LOW_TIME_MS, TimeWarning
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.safety import SafetyCard, TellInstructorDialog
@@ -49,6 +49,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.focus import read_aloud
 from lms_desktop.views.widgets.reading_order import controls
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -59,7 +60,6 @@ AWAY_AFTER_CHECKS = 3
 
 One is not enough, because opening a dialog or going full screen also deactivates the window for a moment.
 """
-LOW_TIME_MS = 5 * MINUTE
 OVERVIEW_WIDTH = 304
 NARROW_WIDTH = 860
 MIN_QUESTION_HEIGHT = 220
@@ -157,6 +157,7 @@ class AttemptView(QStackedWidget):
         self._save_status, self._countdown = pill(), label("", "title")
         self._save_status.setObjectName("attempt.saved")
         self._countdown.setObjectName("attempt.timer")
+        self._time_warning = TimeWarning(self._countdown)
         self._take_back = button(
             _("Continue &here"),
             "attempt.take_back",
@@ -266,6 +267,7 @@ class AttemptView(QStackedWidget):
 
     def show_question(self, position: int) -> None:
         """Show the item at a zero-based position and move the focus to it."""
+        was_on_heading = self._heading.hasFocus()
         self.attempt.page = position
         prompt = self._prompt
         if position not in self._items:  # Kept afterwards, so that uploads continue and undo works.
@@ -290,6 +292,8 @@ class AttemptView(QStackedWidget):
         self._check.setVisible(self.attempt.question_set.answer_key is not None and bool(prompt.fields))
         self.update_status()
         self._focus_question()
+        if was_on_heading:  # The focus has not moved, so nothing would be spoken.
+            announce(self, f"{self._heading.accessibleName()} {self._points.text()}")
 
     def _focus_question(self) -> None:
         if self._scroll.isVisible():
@@ -299,7 +303,7 @@ class AttemptView(QStackedWidget):
                 QAccessible.isActive()
             ):  # Orca can miss the focus moving to a text widget that was just created
                 self._heading.setAccessibleName(f"{self._heading.text()}. {answer.question.accessibleName()}")
-                self._heading.setFocus()
+                read_aloud(self._heading)
             else:
                 next(inputs, answer.question).setFocus()
             self._scroll.verticalScrollBar().setValue(0)
@@ -312,9 +316,9 @@ class AttemptView(QStackedWidget):
         state = attempt.state
         self._countdown.setText("" if remaining is None else format_countdown(remaining))
         tone = "danger" if remaining is not None and remaining <= LOW_TIME_MS else ""
-        if tone != self._countdown.property("tone"):
-            restyle(self._countdown, tone=tone)
-            announce(self, self._countdown.text())
+        restyle(self._countdown, tone=tone)
+        if remaining is not None:
+            self._time_warning.set_remaining(remaining)
         text, tone = save_status(attempt)
         if text != self._save_status.text():
             self._save_status.setText(text)
@@ -371,9 +375,7 @@ class AttemptView(QStackedWidget):
         self._timer.stop()
         self._done.message.setText(message)
         self.setCurrentWidget(self._done)
-        if QAccessible.isActive():  # an announcement would be lost while the confirmation closes
-            self._done.title.setAccessibleName(f"{self._done.title.text()}. {message}")
-            self._done.title.setFocus()
+        read_aloud(self._done)  # An announcement would be lost while the confirmation closes.
 
     @property
     def _can_review(self) -> bool:
@@ -396,6 +398,7 @@ class AttemptView(QStackedWidget):
         self.update_status()
 
     def _on_answered(self, view: ItemView) -> None:
+        self._time_warning.note_activity()
         self.attempt.answer(view.response())
         view.show_review(None)
         self.update_status()

@@ -80,12 +80,6 @@ class OptionInput(ClosedWheelDropDown):
                 self.legend += captioned(title, text)
         self.setMinimumWidth(120)
         self.changed = self.currentIndexChanged
-        if numbered:
-            self.changed.connect(self._describe_choice)
-
-    def _describe_choice(self) -> None:
-        choice = self.currentData(Qt.ItemDataRole.AccessibleTextRole) or ""
-        self.setAccessibleDescription(f"{self.accessibleName()}: {choice}")
 
     def value(self) -> str:
         return self.currentData()

@@ -30,8 +30,8 @@ class ItemText(RichTextLabel):
     def _parse(self, text: str) -> RichText:
         return _render(text)
 
-    def _spoken_text(self) -> str:
-        return _name_blanks(super()._spoken_text())
+    def spoken_text(self) -> str:
+        return _name_blanks(spoken_text(self._content, with_emphasis=True))
 
     async def _load_image(self, image: AttachedImage) -> ImageOutput | None:
         for candidate in self.images:
@@ -48,7 +48,7 @@ class ItemText(RichTextLabel):
 
 def spoken_item_text(text: str) -> str:
     """Return question text as a screen reader should speak it."""
-    return _name_blanks(spoken_text(_render(text)))
+    return _name_blanks(spoken_text(_render(text), with_emphasis=True))
 
 
 def _name_blanks(text: str) -> str:

@@ -22,6 +22,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_files
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 
 
@@ -75,6 +76,7 @@ class FileUploadWidget(AnswerWidget):
             else:
                 self._files = (*(file for file in self._files if file.name != added.name), added)
                 self.changed.emit()
+                announce(self, _("Added {name}").format(name=added.name))
         self._status.set_message("\n".join(problems), "danger")
         self._show()
 
