@@ -196,7 +196,7 @@ def find_unheard_text(root: QWidget) -> list[str]:
             text = widget.toPlainText()
         else:
             continue
-        if _words(text) not in heard:
+        if any(_words(detail) not in heard for detail in text.split("·")):
             problems.append(f"a screen reader never says {text[:60]!r}")
     return problems
 

@@ -89,6 +89,7 @@ from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier, ToastAction
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.reading_order import heading_text
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
@@ -423,7 +424,7 @@ class Shell(QWidget):
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
         self.page.retitled.connect(self._title.set_full_text)
-        self.page.loaded.connect(self._update_title)
+        self.page.loaded.connect(self._announce_page)
         self.page.rerouted.connect(self._on_rerouted)
         self._route = route
         self._update_title()
@@ -460,6 +461,11 @@ class Shell(QWidget):
 
     def _on_rerouted(self, route: Route) -> None:
         self._route = route
+
+    def _announce_page(self) -> None:
+        self._update_title()
+        if self.page is not None and self.focusWidget() is self.page:
+            announce(self.page, self.page.accessibleName())
 
     def _update_title(self) -> None:
         """Set the window title and the page's accessible name."""

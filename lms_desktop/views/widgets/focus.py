@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from lms_desktop.views.widgets.reading_order import children_in_reading_order, controls, tab_order
+from lms_desktop.views.widgets.reading_order import children_in_reading_order, controls, focus_stop, tab_order
 
 FOCUS_SCOPE_PROPERTY = "focus_home"
 """Qt property that marks a container, such as a page, within which lost focus is recovered."""
@@ -139,7 +139,7 @@ def focus_next(window: QWidget, forward: bool) -> bool:
         order.reverse()
     start = order.index(current) + 1 if current in order else 0
     for target in order[start:] + order[:start]:
-        target.setFocus(Qt.FocusReason.TabFocusReason if forward else Qt.FocusReason.BacktabFocusReason)
+        focus_stop(target, Qt.FocusReason.TabFocusReason if forward else Qt.FocusReason.BacktabFocusReason)
         if window.focusWidget() is not current:  # A container may have passed the focus straight back.
             scroll_into_view(window, target)
             break
@@ -151,7 +151,7 @@ def read_aloud(widget: QWidget) -> None:
     if QAccessible.isActive():
         stops = tab_order(widget.window(), None)
         target = next((stop for stop in stops if widget.isAncestorOf(stop)), widget)
-        target.setFocus()
+        focus_stop(target, Qt.FocusReason.OtherFocusReason)
 
 
 def scroll_into_view(root: QWidget, widget: QWidget) -> None:

@@ -12,8 +12,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
+from typing import cast
 
-from PySide6.QtCore import Qt
+from PySide6.QtCore import QEvent, QObject, Qt, QTimer
 from PySide6.QtGui import QAccessible
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -65,6 +66,44 @@ def tab_order(root: QWidget, focused: QWidget | None) -> Iterator[QWidget]:
         if stop.widget is not focused:  # The change would be spoken.
             _describe(stop)
     return (stop.widget for stop in stops)
+
+
+def focus_stop(stop: QWidget, reason: Qt.FocusReason) -> None:
+    """Focus a widget that `tab_order` has just returned, so that all of its text is spoken."""
+    if stop.property(_DESCRIBED_PROPERTY) and not isinstance(stop, QAbstractButton):
+        (stop.findChild(_FullName) or _FullName(stop)).extend()
+    stop.setFocus(reason)
+
+
+class _FullName(QObject):
+    """Moves a text's description into its name while it has the focus. Orca ignores a label's description.
+
+    The name is restored afterwards, because an explicit name would hide later changes to the label's text.
+    """
+
+    def __init__(self, text: QWidget) -> None:
+        super().__init__(text)
+        self._original = self._extended = ""
+        text.installEventFilter(self)
+
+    def extend(self) -> None:
+        text = cast(QWidget, self.parent())
+        if text.accessibleName() != self._extended:
+            self._original = text.accessibleName()
+        own_words = self._original or (_without_mnemonic(text) if isinstance(text, QLabel) else "")
+        self._extended = f"{_as_sentence(own_words)} {text.accessibleDescription()}"
+        QWidget.setAccessibleName(text, self._extended)  # Rich text would append its content again.
+        text.setAccessibleDescription("")
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        if event.type() == QEvent.Type.FocusOut:
+            QTimer.singleShot(0, self, self._restore)  # once the screen reader has left it too
+        return False
+
+    def _restore(self) -> None:
+        text = cast(QWidget, self.parent())
+        if text.window().focusWidget() is not text and text.accessibleName() == self._extended:
+            QWidget.setAccessibleName(text, self._original)
 
 
 def heading_text(root: QWidget) -> str:
@@ -137,7 +176,7 @@ def _spoken_stops(root: QWidget, focused: QWidget | None) -> list[_Stop]:
 
 
 def _without_captions(root: QWidget, focused: QWidget | None) -> Iterator[tuple[QWidget, QWidget]]:
-    """Yield the controls and texts of `_walk`, except labels that only repeat the name of a stop."""
+    """Yield the controls and texts of `_walk`, except labels that only repeat the next stop's name."""
     audible = [
         (widget, card)
         for widget, card in _walk(root, root)
@@ -145,13 +184,11 @@ def _without_captions(root: QWidget, focused: QWidget | None) -> Iterator[tuple[
     ]
     for (widget, card), (following, _card) in pairwise([*audible, (root, root)]):
         is_label = isinstance(widget, QLabel) and widget is not focused and not _is_control(widget)
-        if not (is_label and _is_repeated(_static_text(widget), card, following)):
+        if not (is_label and _is_caption(_static_text(widget), following)):
             yield widget, card
 
 
-def _is_repeated(text: str, card: QWidget, following: QWidget) -> bool:
-    if isinstance(card, QAbstractButton) and _is_control(card):
-        return re.search(rf"(?<!\w){re.escape(text)}(?!\w)", card.accessibleName()) is not None
+def _is_caption(text: str, following: QWidget) -> bool:
     is_stop = _is_control(following) or _is_document(following)
     return is_stop and f"{following.accessibleName()}:".startswith(f"{text}:")
 
@@ -202,7 +239,18 @@ def _without_mnemonic(label: QLabel) -> str:
 
 
 def _describe(stop: _Stop) -> None:
-    if stop.texts or stop.widget.property(_DESCRIBED_PROPERTY):
-        sentences = (f"{text}." if text[-1].isalnum() else text for text in stop.texts)
-        stop.widget.setAccessibleDescription(" ".join(sentences))
+    is_button = isinstance(stop.widget, QAbstractButton)
+    texts = _not_in_name(stop.texts, stop.widget.accessibleName()) if is_button else stop.texts
+    if texts or stop.widget.property(_DESCRIBED_PROPERTY):
+        stop.widget.setAccessibleDescription(" ".join(map(_as_sentence, texts)))
         stop.widget.setProperty(_DESCRIBED_PROPERTY, True)
+
+
+def _not_in_name(texts: list[str], name: str) -> list[str]:
+    """Return the details of a clickable row, such as "New · Science", that its name leaves out."""
+    details = (detail.strip() for text in texts for detail in text.split("·"))
+    return [detail for detail in details if not re.search(rf"(?<!\w){re.escape(detail)}(?!\w)", name)]
+
+
+def _as_sentence(text: str) -> str:
+    return f"{text}." if text[-1:].isalnum() else text

@@ -159,8 +159,10 @@ async def read_week(mia: BlindStudent) -> None:
 
 async def take_quiz(mia: BlindStudent) -> None:
     await mia.press("ctrl+1")
+    await mia.hear("Mia Larsen")  # the heading greets her
     await mia.settle()
     await mia.choose("Midterm")
+    await mia.hear("Midterm exam")
     await mia.settle()
     await mia.move_to("Answer all questions")
     await mia.choose("Start attempt")
@@ -195,12 +197,13 @@ async def open_by_search(mia: BlindStudent, title: str) -> None:
     await mia.press("Up")
     await mia.hear(f"{title}.*Science")
     await mia.close_dialog()
+    await mia.hear(title)
     await mia.settle()
 
 
 async def take_timed_quiz(mia: BlindStudent) -> None:
     await open_by_search(mia, "Animals")
-    await mia.move_to("Animals.*due")
+    await mia.move_to("Science.*due.*label")
     await mia.move_to("5 minutes")
     await mia.press("Tab")
     await mia.hear("Start attempt")

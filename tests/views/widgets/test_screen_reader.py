@@ -112,6 +112,18 @@ def test_each_card_is_one_stop_and_only_with_a_screen_reader(qtbot, monkeypatch:
     assert heard(window)[0] == "Your grade for the essay"
 
 
+@pytest.mark.usefixtures("announcements")
+def test_focused_label_is_named_after_its_whole_card_until_it_is_left(qtbot) -> None:
+    field, status = QLineEdit(), label("Saved")
+    window = show(qtbot, field, status, label("4:00 left"))
+    qtbot.waitUntil(field.hasFocus)
+    focus_next(window, True)
+    assert status.accessibleName() == spoken_at(status) == "Saved. 4:00 left."
+    focus_next(window, True)
+    status.setText("Not saved")
+    qtbot.waitUntil(lambda: spoken_at(status) == "Not saved")
+
+
 def test_tab_follows_the_layout_and_not_the_order_of_creation(qtbot) -> None:
     grid = QGridLayout()
     grid.addWidget(button("D", "d"), 1, 0)
@@ -141,7 +153,7 @@ def test_captions_badges_and_disabled_answers_are_each_heard_once(qtbot) -> None
     window = show(
         qtbot,
         form_field("&Title", line_edit("title", "Title", "", 9)),
-        list_row("row", "Week 12", trailing=(pill("Late"), pill("2")), on_click=lambda: None),
+        list_row("row", "Week 12", trailing=(pill("Late · Week 12"), pill("2")), on_click=lambda: None),
         label("Q&A"),
         answer,
     )

@@ -293,7 +293,7 @@ class AttemptView(QStackedWidget):
         self.update_status()
         self._focus_question()
         if was_on_heading:  # The focus has not moved, so nothing would be spoken.
-            announce(self, f"{self._heading.accessibleName()} {self._points.text()}")
+            announce(self, self._heading.accessibleName())
 
     def _focus_question(self) -> None:
         if self._scroll.isVisible():
