@@ -146,7 +146,7 @@ async def read_week(mia: BlindStudent) -> None:
     await mia.settle()
     await mia.press("F6")
     await mia.move_to("Week 1")
-    await mia.move_to("How light fades")
+    await mia.move_to("Continue with How light fades")
     await mia.press("Return")
     await mia.settle()
     await mia.hear("Image: The sea fades.*I equals capital I sub 0.*Coast, 0.15")
