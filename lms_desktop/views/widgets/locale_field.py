@@ -66,7 +66,7 @@ class LocaleField(QWidget):
         text = _describe_locale(locale)
         self.limits.set_message(describe_limits(locale) if locale.tag else "", "warning")
         self.note.setText(text)
-        self.box.setAccessibleDescription(text)
+        self.box.setAccessibleDescription(f"{self.box.accessibleName()}. {text}")
 
 
 def suggest_locale(zone: str) -> Locale:

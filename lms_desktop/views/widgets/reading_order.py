@@ -11,6 +11,7 @@ child of the object that returned it, and the garbage collector may then free pa
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import pairwise
 from typing import cast
 
@@ -19,6 +20,7 @@ from PySide6.QtGui import QAccessible
 from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractSpinBox,
+    QBoxLayout,
     QComboBox,
     QFrame,
     QGridLayout,
@@ -26,6 +28,7 @@ from PySide6.QtWidgets import (
     QLayout,
     QPlainTextEdit,
     QSplitter,
+    QTabBar,
     QTabWidget,
     QTextEdit,
     QWidget,
@@ -126,16 +129,24 @@ def children_in_reading_order(root: QWidget) -> list[QWidget]:
 
 
 def _laid_out(layout: QLayout, widgets: list[QWidget]) -> Iterator[QWidget]:
-    """Yield those of `widgets` that are in a layout or its nested layouts. A grid is read row by row."""
+    """Yield those of `widgets` that are in a layout or its nested layouts."""
     items: dict[int, QWidget | QLayout] = {layout.indexOf(widget): widget for widget in widgets}
     items |= {layout.indexOf(inner): inner for inner in layout.children() if isinstance(inner, QLayout)}
     items.pop(-1, None)
-    for index in sorted(items, key=layout.getItemPosition if isinstance(layout, QGridLayout) else None):
+    for index in sorted(items, key=partial(_position, layout)):
         item = items[index]
         if isinstance(item, QLayout):
             yield from _laid_out(item, widgets)
         else:
             yield item
+
+
+def _position(layout: QLayout, index: int) -> tuple[int, ...]:
+    """Return a layout item's sort key. A grid is read row by row, and a column from the top."""
+    if isinstance(layout, QGridLayout):
+        return cast(tuple[int, ...], layout.getItemPosition(index))
+    is_reversed = isinstance(layout, QBoxLayout) and layout.direction() == QBoxLayout.Direction.BottomToTop
+    return (-index if is_reversed else index,)
 
 
 def _walk(root: QWidget, card: QWidget) -> Iterator[tuple[QWidget, QWidget]]:
@@ -189,6 +200,8 @@ def _without_captions(root: QWidget, focused: QWidget | None) -> Iterator[tuple[
 
 
 def _is_caption(text: str, following: QWidget) -> bool:
+    if isinstance(following, QTabBar):  # Its current tab is spoken instead of its name.
+        return False
     is_stop = _is_control(following) or _is_document(following)
     return is_stop and f"{following.accessibleName()}:".startswith(f"{text}:")
 

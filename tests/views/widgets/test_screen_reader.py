@@ -7,7 +7,16 @@ import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QAccessible, QTextLayout
-from PySide6.QtWidgets import QApplication, QComboBox, QGridLayout, QLineEdit, QListWidget, QWidget
+from PySide6.QtWidgets import (
+    QApplication,
+    QBoxLayout,
+    QComboBox,
+    QGridLayout,
+    QLineEdit,
+    QListWidget,
+    QTabBar,
+    QWidget,
+)
 
 from lms_desktop.assessment.prompts import ResponseFile
 from lms_desktop.views.quizzes.attempts import time_warning
@@ -28,9 +37,10 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import check_box, form_field, line_edit
 from lms_desktop.views.widgets.focus import focus_next
+from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.widgets.reading_order import tab_order
 from tests.support.quiz_items import ITEMS
-from tests.views.accessibility import spoken_at
+from tests.views.accessibility import apply_layouts, find_unheard_text, spoken_at
 from tests.views.runner import Runner
 
 
@@ -133,6 +143,8 @@ def test_tab_follows_the_layout_and_not_the_order_of_creation(qtbot) -> None:
     window.layout().insertLayout(0, hbox(button("A", "a"), button("B", "b")))
     qtbot.waitUntil(lambda: len(heard(window)) == 5)
     assert heard(window) == list("ABCDE")
+    window.layout().setDirection(QBoxLayout.Direction.BottomToTop)
+    assert heard(window) == list("ECDAB")
 
 
 def test_shift_tab_passes_a_container_that_forwards_its_focus(qtbot) -> None:
@@ -158,6 +170,22 @@ def test_captions_badges_and_disabled_answers_are_each_heard_once(qtbot) -> None
         answer,
     )
     assert heard(window) == ["Title", "Week 12 Late. 2.", "Q&A Whale: selected."]
+
+
+def test_blanks_are_reached_before_the_notes_below_them(qtbot) -> None:
+    view = ItemView(ITEMS["blanks"].prompt())
+    window = show(qtbot, view)
+    for field in view.findChildren(QLineEdit):
+        field.setText("1")
+    apply_layouts()
+    assert find_unheard_text(window) == []
+
+
+def test_captions_of_a_tab_bar_and_of_the_language_list_are_heard(qtbot) -> None:
+    tabs = QTabBar(accessibleName="Scheme")
+    tabs.addTab("Categories")
+    window = show(qtbot, label("Scheme"), tabs, LocaleField("locale", "en-GB"))
+    assert find_unheard_text(window) == []
 
 
 def test_arrow_in_a_closed_list_speaks_the_new_answer(qtbot, announcements: list[str]) -> None:

@@ -111,19 +111,21 @@ class _TextWithBlanks(ItemText):
 
 class BlanksWidget(AnswerWidget):
     def build(self) -> None:
+        passage = QWidget()  # holds the inputs too, so that Tab reaches them before the notes below
+        self.body.addWidget(passage)
         for index, field in enumerate(self.prompt.fields):
             name = f"{self.prefix}.blank.{index + 1}"
             title = _("Blank {number}").format(number=index + 1)
             widget = self.register(
                 OptionInput(name, title, field) if field.options else TextInput(name, title)
             )
-            widget.setParent(self)
+            widget.setParent(passage)
             if field.kind == Numeric.kind():
                 self.body.addWidget(reading_label(self, index, title))
             elif field.options and widget.legend:
                 self.body.addWidget(self.rich_text(f"legend.{index}", captioned(title, widget.legend)))
         text = _TextWithBlanks(self)
-        self.body.insertWidget(0, text)
+        passage.setLayout(vbox(text))
         text.lower()
 
 
