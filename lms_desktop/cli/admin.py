@@ -3,6 +3,7 @@
     lms-desktop admin backup FOLDER [--keep N] [--data DIR]     back up the school
     lms-desktop admin list FOLDER                               list backups
     lms-desktop admin check FOLDER [--list NAME] [--open]       verify a backup, or test a restore
+    lms-desktop admin check --tables [--rebuild] [--data DIR]   compare this computer's tables with its log
     lms-desktop admin repair [FOLDER ...] [--data DIR]          repair the school from what is left
     lms-desktop admin appoint [--data DIR]                      appoint an administrator with the recovery kit
     lms-desktop admin join FILE [--data DIR]                    rejoin a restored school
@@ -58,6 +59,7 @@ from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.preflight import require_usable_folder
 from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.node.table_check import compare_with_replay, replace_with_replay
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
@@ -108,7 +110,7 @@ def main(arguments: Sequence[str]) -> int:
             print(f"\nlms-desktop admin: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
-        print(_("\nInterrupted. The next backup will resume from this point."), file=sys.stderr)
+        print("\n" + _("Interrupted. Run the same command again to finish."), file=sys.stderr)
         return 1
     if options.lines:
         _write_json_line({"result": result})
@@ -157,7 +159,15 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     relay.add_argument("--lines", action="store_true", required=True)
     relay.set_defaults(run=_relay)
     add_subcommand("list", _list, _("List the backups in a folder."))
-    check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
+    check = add_subcommand("check", _check, _("Verify a backup, or this computer's tables."), folder=False)
+    subject = check.add_mutually_exclusive_group(required=True)
+    subject.add_argument("folder", nargs="?", type=Path, help=_("backup folder or network share"))
+    subject.add_argument(
+        "--tables", action="store_true", help=_("compare this computer's tables with a replay of its log")
+    )
+    check.add_argument(
+        "--rebuild", action="store_true", help=_("with --tables: rebuild them from the log if they differ")
+    )
     check.add_argument("--list", help=_("backup file name (default: the latest)"))
     check.add_argument(
         "--open",
@@ -181,7 +191,14 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         "join", _join, _("Rejoin a school that was restored on another computer."), folder=False
     )
     join.add_argument("folder", metavar=_("FILE"), type=Path, help=_("provisioning file"))
-    return parse_arguments(parser, arguments)
+    options = parse_arguments(parser, arguments)
+    if getattr(options, "tables", False):
+        if options.run is _test or options.list or options.temp:
+            check.error(_("--open, --list and --temp need a backup folder"))
+        options.run = _check_tables
+    elif getattr(options, "rebuild", False):
+        check.error(_("--rebuild needs --tables"))
+    return options
 
 
 def _parse_keep(text: str) -> int:
@@ -390,6 +407,22 @@ def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
     return message
 
 
+def _check_tables(options: argparse.Namespace, _progress: ProgressCallback) -> None:
+    stop_and_rebuild = _("Stop the background service, and run “lms-desktop admin check --tables --rebuild”.")
+    if options.rebuild and is_listening(options.data):
+        raise NodeError(_("The tables cannot be rebuilt while they are in use"), hint=stop_and_rebuild)
+    differences = compare_with_replay(options.data, _print_percent)
+    if not differences:
+        print(_("Every row of this computer's tables matches the log."))
+        return
+    for table, row in differences:
+        print(_("{table} first differs at row {row}.").format(table=table, row=format_integer(row)))
+    if not options.rebuild:
+        raise NodeError(_("This computer's tables do not match the log"), hint=stop_and_rebuild)
+    replace_with_replay(options.data, _print_percent)
+    print(_("The tables were rebuilt from the log. Start the background service."))
+
+
 def _repair(options: argparse.Namespace, _progress: ProgressCallback) -> str:
     keys = repair.prompt_keys()
     with _connect_to_node(options.data) as link:
@@ -555,6 +588,11 @@ def _print_progress(done: int, total: int) -> None:
         file=sys.stderr,
         flush=True,
     )
+
+
+def _print_percent(percent: int) -> None:
+    if sys.stderr.isatty():
+        print(f"{percent:3d} %", end="\r", file=sys.stderr, flush=True)
 
 
 def _write_json_line(message: dict[str, Any]) -> None:

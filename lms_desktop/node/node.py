@@ -170,6 +170,7 @@ class Node:
             if upgrade.check_versions(self._folder):
                 report(0)
             archive_if_scheduled(self._folder)
+            await upgrade.update_staged_repair(self._folder, report)
             await installation.install(self._folder, self._clock)
             self._provisioning = self._find_provisioning()
             interval = self._options.timeouts.snapshot_interval_entries

@@ -10,8 +10,8 @@ Nothing is rebuilt from a log that may be incomplete, because that would silentl
 
 import logging
 import sqlite3
-from collections.abc import Callable
-from contextlib import closing, suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from lms_desktop.node import upgrade
@@ -71,12 +71,28 @@ async def rebuild_from_own_log(
     return False
 
 
+@contextmanager
+def _open_log_tables(damaged: Path) -> Iterator[sqlite3.Connection]:
+    """Yield the checked tables of the log in this release's schema. An update may have found the damage."""
+    with migrations.connect_read_only(damaged) as source:
+        if not 0 < migrations.read_version(source) < len(database.MIGRATIONS):
+            database.check_log_tables(source)
+            yield source
+            return
+        tables = [table for table in database.LOG_TABLES if migrations.has_table(source, table)]
+        database.check_log_tables(source, tables)
+        with closing(migrations.empty_copy(source)) as copy:
+            for table in tables:
+                database.copy_table(source, copy, table)
+            migrations.migrate(copy, damaged, database.MIGRATIONS)
+            yield copy
+
+
 def _copy_log(damaged: Path, storage: LogStorage) -> bool:
     """Copy and check the log in the open transaction. Return whether it is the only voter's whole log."""
     if database.lost_transactions_marker(damaged).exists():
         return False
-    with migrations.connect_read_only(damaged) as source:
-        database.check_log_tables(source)
+    with _open_log_tables(damaged) as source:
         (boot,) = source.execute("SELECT coalesce(max(boot), 0) FROM node_boot").fetchone()
         if boot < read_last_boot(damaged.parent):  # The machine has run on another database since.
             return False

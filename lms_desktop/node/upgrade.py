@@ -1,8 +1,9 @@
 """Brings a data directory up to this release, before the node talks to apps or peers.
 
-Stores that cannot be derived are migrated. Derived tables with another schema are rebuilt from the log, and
-must reach the state digest that they had. Nothing is committed until all of that has succeeded, so a power
-cut, a full disk or a changed rule leaves the data as the previous release wrote it (ADR 0047).
+Each database runs the migrations that it lacks. If the derived tables still have another schema, they are
+rebuilt from the log, and must reach the state digest that they had. Nothing is committed until all of that
+has succeeded, so a power cut, a full disk or a failure leaves the data as the previous release wrote it
+(ADR 0047 and 0105).
 """
 
 import asyncio
@@ -23,14 +24,16 @@ from lms_desktop.node.errors import DataVersionError, DiskFullError, NodeError, 
 from lms_desktop.node.latest_values import store as value_store
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.integrity import first_corrupt_index
-from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.ledger.ledger import EntryOutcome, Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.outbox.orphan_reader import may_have_orphans
 from lms_desktop.node.recovery.archive import archive_folders
+from lms_desktop.node.recovery.installation import STAGING_FOLDER
+from lms_desktop.node.snapshots.migration import migrate_snapshot
 from lms_desktop.node.snapshots.producer import last_snapshot_point, stage_snapshot
 from lms_desktop.node.storage import database, migrations
-from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
+from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage, disk_full_error
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.protocol.consensus import Entry
@@ -68,7 +71,7 @@ def check_versions(folder: Path) -> bool:
     is_pending = bool(list(_outdated_stores(folder)))
     path = folder / LEDGER_FILE
     with suppress(OSError, sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
-        if _replay_target(db) is not None:
+        if replay_target(db) is not None:
             if is_rules_version_unsupported(db):
                 raise migrations.too_new_error(db, path)
             is_pending |= not tables.are_current(db)
@@ -94,7 +97,7 @@ def _outdated_stores(folder: Path) -> Iterator[tuple[Path, Sequence[str]]]:
                 yield path, scripts
 
 
-def _replay_target(db: sqlite3.Connection) -> tuple[int, bytes] | None:
+def replay_target(db: sqlite3.Connection) -> tuple[int, bytes] | None:
     """Return the applied index and its digest. None for a new ledger, or one that began with a snapshot."""
     if "ledger_state" not in tables.table_names(db):
         return None
@@ -122,18 +125,24 @@ async def open_storage(
     try:
         with ExitStack() as stack, ExitStack() as on_failure:
             others = []
+            old_ledger = None
             for path, scripts in list(_outdated_stores(folder)):
-                if path.name != LEDGER_FILE:
+                if path.name == LEDGER_FILE:
+                    old_ledger = _copy_schema(path, stack)
+                else:
                     others.append(stack.enter_context(closing(sqlite3.connect(path))))
                     _migrate_unless_corrupt(others[-1], path, scripts)
             storage = LogStorage.open(folder)
             on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
-            if not tables.are_current(storage.db) and (target := _replay_target(storage.db)):
+            are_tables_current = tables.are_current(storage.db)
+            if not are_tables_current and (target := replay_target(storage.db)):
                 await replay(storage, *target, snapshot_interval, on_progress)
             migrations.record_program(storage.db)
             storage.commit()
             for db in others:
                 db.commit()
+            if old_ledger is not None and are_tables_current:
+                migrate_snapshot(folder, old_ledger)
             on_failure.pop_all()
             return storage
     except (DiskFullError, sqlite3.OperationalError) as error:
@@ -141,6 +150,23 @@ async def open_storage(
         if is_full and check_versions(folder):
             raise _no_space_error(folder) from error
         raise
+
+
+def _copy_schema(path: Path, stack: ExitStack) -> sqlite3.Connection | None:
+    """Return an `empty_copy` that closes with `stack`, or None if the database is damaged."""
+    with suppress(sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
+        return stack.enter_context(closing(migrations.empty_copy(db)))
+    return None
+
+
+async def update_staged_repair(folder: Path, on_progress: Callable[[int], None]) -> None:
+    """Update a repair that another release confirmed but did not install. Raises like `open_storage`.
+
+    Installing it needs its tables, to tell which unsynced work to keep.
+    """
+    staging = folder / STAGING_FOLDER
+    if load_cluster_info(staging) and (staging / LEDGER_FILE).exists() and check_versions(staging):
+        (await open_storage(staging, _NO_SNAPSHOTS, on_progress)).close()
 
 
 async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> None:
@@ -194,24 +220,19 @@ async def replay(
     db = storage.db
     path = storage.path
     if shutil.disk_usage(path.parent).free < _space_needed(path.parent):
-        raise DiskFullError("no space for the write-ahead log")
+        raise disk_full_error(path)
     _log.info("replaying %d entries for version %s", applied, __version__)
     storage.set_bulk_cache(True)
     try:
         snapshot_index = last_snapshot_point(db, applied, snapshot_interval)
         with closing(Ledger(db, storage)) as ledger, ExitStack() as stack:
-            queue = ApplyQueue(partial(_read_entries, storage), ledger.prepare)
-            percent = 0
             ledger.ends_batch = lambda outcome: outcome.index == snapshot_index
-            while ledger.applied < applied:
-                outcomes = ledger.apply(queue.next_batch(ledger.applied, applied))
-                if not outcomes and not (ledger.blocked_index and ledger.is_scanning_for_purge):
-                    raise migrations.update_failed_error(db, path, _stop_reason(storage, ledger))
+            for outcomes in apply_log(storage, ledger, applied, on_progress):
                 if outcomes and ledger.applied == snapshot_index:
                     stack.enter_context(stage_snapshot(storage, ledger))
-                if percent != (percent := 100 * ledger.applied // applied):
-                    on_progress(percent)
                 await asyncio.sleep(0)
+            if ledger.applied < applied:
+                raise migrations.update_failed_error(db, path, _stop_reason(storage, ledger))
             if digest not in (None, ledger.digest):
                 raise migrations.update_failed_error(db, path, _CHANGED_RULES)
             migrations.record_program(db)
@@ -222,6 +243,27 @@ async def replay(
         raise migrations.update_failed_error(db, path, _DAMAGED_LOG) from error
     storage.set_bulk_cache(False)
     storage.shrink_wal()
+
+
+def apply_log(
+    storage: LogStorage, ledger: Ledger, last: int, on_progress: Callable[[int], None]
+) -> Iterator[Sequence[EntryOutcome]]:
+    """Apply the entries up to index `last`, and yield each batch's outcomes. End early if the ledger stops.
+
+    Raises:
+        SegmentCorruptError, sqlite3.DatabaseError: An entry cannot be read, or the disk is full.
+    """
+    queue = ApplyQueue(partial(_read_entries, storage), ledger.prepare)
+    reported = 0
+    while ledger.applied < last:
+        outcomes = ledger.apply(queue.next_batch(ledger.applied, last))
+        if not outcomes and not (ledger.blocked_index and ledger.is_scanning_for_purge):
+            return
+        percent = 100 * ledger.applied // last
+        if percent != reported:
+            reported = percent
+            on_progress(percent)
+        yield outcomes
 
 
 def _read_entries(storage: LogStorage, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
@@ -239,7 +281,7 @@ def _stop_reason(storage: LogStorage, ledger: Ledger) -> Text:
 
 
 def _space_needed(folder: Path) -> int:
-    """Estimate the free bytes needed to rebuild the ledger's tables.
+    """Estimate the free bytes needed to migrate or rebuild the ledger's tables.
 
     The write-ahead log holds a second copy of the tables until the transaction commits.
     """

@@ -14,12 +14,14 @@ from lms_desktop.node.machine.identity import start_boot
 from lms_desktop.node.storage import database
 from lms_desktop.node.storage.compaction import compact, is_compaction_due
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
+from lms_desktop.node.storage.migrations import DerivedScript
 from lms_desktop.node.table_rebuild import rebuild_from_own_log
 from lms_desktop.protocol.consensus import Configuration, EntryType, HardState, Server, encode_configuration
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import run_steps
 from tests.support.backups import lose_sector
+from tests.support.migrations import ledger_migrations
 
 
 def store_school(folder: Path, *other_voters: Server) -> bytes:
@@ -110,3 +112,16 @@ def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
         log.db.execute("SELECT * FROM school_audit").fetchall()
     service._mark_ledger_if_damaged(tmp_path, caught.value)
     assert boot(tmp_path) == digest
+
+
+def test_damage_that_a_migration_finds_is_rebuilt_in_the_new_schema(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    digest = store_school(tmp_path)
+    lose_sector(tmp_path, "school_people")
+    monkeypatch.setattr(database, "LOG_TABLES", (*database.LOG_TABLES, "raft_leases"))
+    with ledger_migrations(
+        "CREATE TABLE raft_leases (machine INTEGER); ALTER TABLE raft_meta ADD COLUMN added INTEGER",
+        DerivedScript("UPDATE school_people SET name = trim(name)"),
+    ):
+        assert boot(tmp_path) == digest

@@ -14,12 +14,14 @@ from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.protocol.local import CatchUp, ItemState, NodeStatus
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
+from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.revisions import list_revisions
+from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from tests.e2e.lab import DAY_MS, HOUR_MS, WAIT_S, Classroom, new_assignment, sign_in, submit_file
 from tests.support.gradebook import paste, release, set_scheme
 from tests.support.polling import eventually
 from tests.upgrade.new_app import Desk
-from tests.upgrade.next_release import NEXT_RULES
+from tests.upgrade.next_release import NEXT_RULES, NEXT_VERSION, Release
 
 TOTAL: Final = 7000
 """The first student's total after `grade_late_work`. It is 9000 without the encrypted grading scheme."""
@@ -30,6 +32,7 @@ async def grade_late_work(room: Classroom) -> None:
     overdue = await new_assignment(room, due_in_ms=-DAY_MS - HOUR_MS)
     (essay := room.school.folder / "essay.txt").write_text("An essay.")
     await submit_file(room.students[0], overdue, essay)
+    await room.students[0].send(AssignmentSeen(overdue), label="Seen")  # The next release migrates this row.
     await room.instructor.link.call(CatchUp())
     await set_scheme(room, GradingScheme(late=LatePolicy(1000)))
     await paste(room, "18")
@@ -58,6 +61,15 @@ async def wait_until_in_step(nodes: Sequence[DemoNode]) -> None:
 
     alarms = [status.alarm_text for status in await eventually(statuses_in_step, "the same state")]
     assert not any(alarms), alarms
+
+
+def has_replayed_for_update(node: DemoNode) -> bool:
+    return f"entries for version {NEXT_VERSION}" in (node.data / LOG_FOLDER / NODE_LOG).read_text("utf-8")
+
+
+async def assert_tables_match_log(node: DemoNode, program: Release) -> None:
+    check = await program.check_tables(node)
+    assert check.returncode == 0, check.stdout + check.stderr
 
 
 async def wait_until_outdated(node: DemoNode) -> None:

@@ -64,6 +64,11 @@ def add_field(file: str, record: str, name: str) -> Edit:
     return Edit(file, apply)
 
 
+def migrate_tables(script: str) -> Edit:
+    return append(_DATABASE, f"MIGRATIONS = (*MIGRATIONS, migrations.DerivedScript({script!r}))")
+
+
+_DATABASE = "node/storage/database.py"
 _ASSIGNMENTS = "school/courses/assignments.py"
 _STRICTER_RULE = """
 @rule(AssignmentPublish, since={since})
@@ -134,6 +139,26 @@ INDEX: Final = append(
     _ASSIGNMENTS,
     'register_tables("CREATE INDEX IF NOT EXISTS school_closed ON school_assignments (closed);")',
 )
+"""Without a migration, so the update replays the log."""
+COLUMN: Final = (
+    replace_text(
+        _ASSIGNMENTS,
+        "school_assignments_seen (\n    assignment INTEGER NOT NULL,\n    student INTEGER NOT NULL,\n",
+        "school_assignments_seen (\n    assignment INTEGER NOT NULL,\n    student INTEGER NOT NULL,\n"
+        "    in_course INTEGER NOT NULL DEFAULT 0, -- the assignment's\n",
+    ),
+    replace_text(
+        _ASSIGNMENTS,
+        'school_assignments_seen VALUES (?, ?)", (assignment.number, ctx.author)',
+        'school_assignments_seen VALUES (?, ?, ?)", (assignment.number, ctx.author, assignment.course)',
+    ),
+    migrate_tables("ALTER TABLE school_assignments_seen ADD COLUMN in_course INTEGER NOT NULL DEFAULT 0"),
+)
+"""A mistake without `FILL_COLUMN`."""
+FILL_COLUMN: Final = migrate_tables(
+    """UPDATE school_assignments_seen AS s
+    SET in_course = (SELECT course FROM school_assignments a WHERE a.assignment = s.assignment)"""
+)
 UNVERSIONED_RULE: Final = append(_ASSIGNMENTS, _STRICTER_RULE.format(since=1))
 """A mistake: it also applies to the entries that the previous release accepted."""
 EVERYTHING: Final = (
@@ -142,8 +167,12 @@ EVERYTHING: Final = (
     FIELD,
     ENCRYPTED_FIELD,
     INDEX,
+    migrate_tables("CREATE INDEX school_closed ON school_assignments (closed)"),
+    *COLUMN,
+    FILL_COLUMN,
     append(_ASSIGNMENTS, _STRICTER_RULE.format(since=NEXT_RULES)),
     append(_ASSIGNMENTS, _PINS),
+    migrate_tables("CREATE TABLE school_pins (assignment INTEGER PRIMARY KEY)"),
     append("school/reading_notes.py", _READING_NOTES),
     append("school/registry.py", "from lms_desktop.school import reading_notes"),
     append("assessment/types/poll.py", _POLL),
@@ -155,10 +184,10 @@ EVERYTHING: Final = (
     append("views/quizzes/items/registry.py", 'TYPE_WIDGETS["poll"] = TypeWidgets(ChoiceWidget, BodyEditor)'),
     *(
         append(store, 'MIGRATIONS = (*MIGRATIONS, "CREATE TABLE next_release (value BLOB);")')
-        for store in ("node/storage/database.py", "node/outbox/outbox_db.py", "node/latest_values/store.py")
+        for store in (_DATABASE, "node/outbox/outbox_db.py", "node/latest_values/store.py")
     ),
 )
-"""New fields, a changed rule, a command with its table, a record type, a question type and migrations."""
+"""One change of each kind that CONTRIBUTING.md has a recipe for."""
 
 _MAIN = """
 import os, runpy, sys
@@ -213,6 +242,13 @@ class Release:
         for node in nodes:
             node.command = self.node_command
         await asyncio.gather(*(node.restart() for node in nodes))
+
+    async def check_tables(self, node: DemoNode, *options: str) -> subprocess.CompletedProcess[str]:
+        """Run this release's `admin check --tables` on a node's data."""
+        command = self.module_command("lms_desktop", "admin", "check", "--tables", "--data", str(node.data))
+        return await asyncio.to_thread(
+            lambda: subprocess.run((*command, *options), capture_output=True, text=True, timeout=2 * WAIT_S)
+        )
 
     async def call(self, function: Callable[P, Awaitable[T]], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a module's function in a process of this release. Arguments and the result are pickled."""

@@ -20,6 +20,8 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.outbox.orphan_reader import read_orphans, read_submissions
+from lms_desktop.node.storage import database, migrations
+from lms_desktop.node.table_check import compare_with_replay
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.home_access.devices import get_grant
@@ -38,6 +40,7 @@ from tests.upgrade.golden.release import (
     observe,
 )
 from tests.upgrade.golden.writer import write_golden_school
+from tests.upgrade.lab import assert_tables_match_log
 from tests.upgrade.next_release import Release
 
 
@@ -65,6 +68,8 @@ async def assert_opens(release: Path, folder: Path, days_later: int, program: Re
         assert version.timestamp >= golden.written_ms + days_later * DAY
         assert await read_single_file(await open_own_submission(student, version=version)) == UNSENT_TEXT
         await assert_unchanged(node, golden)
+        if program is not None:
+            await assert_tables_match_log(node, program)
         if days_later == 1:  # Grants and synced drafts expire.
             device = DeviceKey(golden.device_secret)
             (grant,) = await student.query(get_grant, device.public)
@@ -95,7 +100,7 @@ def assert_replay_reproduces_the_tables_and_covers_the_release(release: Path, fo
     original = shutil.copy(data / "ledger.db", folder)
     for path in data.rglob("ledger.db"):  # Also the archived one, which has the orphans.
         with closing(sqlite3.connect(path)) as db:
-            db.execute("DROP TABLE school_assignments")
+            db.execute(migrations.REPLAY)
     with (
         closing(asyncio.run(upgrade.open_storage(data, 2000, lambda _: None))) as storage,
         closing(sqlite3.connect(original)) as old,
@@ -120,7 +125,18 @@ def assert_replay_reproduces_the_tables_and_covers_the_release(release: Path, fo
     assert read_submissions(data, cluster)
 
 
+def assert_migrated_tables_equal_replayed_ones(release: Path, folder: Path) -> None:
+    unpack(release, folder)
+    data = folder / "A" / "machine"
+    with closing(database.connect(data / "ledger.db")) as db:
+        if not migrations.has_table(db, "ledger_needs_replay"):
+            assert tables.read_schema(db) == tables.current_schema(), "a change of tables has no migration"
+    asyncio.run(upgrade.open_storage(data, 2000, lambda _: None)).close()
+    assert compare_with_replay(data, lambda _: None) == []
+
+
 def assert_usable(school: Path, folder: Path, next_release: Release) -> None:
+    assert_migrated_tables_equal_replayed_ones(school, folder / "migrated")
     asyncio.run(assert_opens(school, folder / "École #2", 1))
     asyncio.run(assert_opens(school, folder / "updated", 3653, next_release))
     assert_backup_restores_ten_years_later(school, folder / "restored")

@@ -19,11 +19,15 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node import upgrade
 from lms_desktop.node.errors import DataVersionError, DiskFullError
+from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import count_unsynced_work
+from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.storage.migrations import REPLAY, DerivedScript
+from lms_desktop.node.table_check import compare_with_replay, replace_with_replay
 from lms_desktop.node.transport.cluster_file import ClusterInfo, save_cluster_info
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.protocol.startup import read_startup_status, write_startup_status
@@ -35,11 +39,16 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
 from tests.node.in_process import VOTERS, SeededSchool, in_process_cluster
 from tests.node.log_builder import dump_tables
+from tests.support.migrations import ledger_migrations
 
 PREVIOUS = "0.0.9"
 STATE = HardState(term=7, commit=150)
 FILES = {pattern.replace("*", "0"): scripts for pattern, scripts in upgrade.STORES.items()}
 NEW_TABLE = "CREATE TABLE added AS SELECT zeroblob(4000000)"  # too large for the page cache
+ADD_INDEX = DerivedScript(
+    next(sql for sql in rules.registered_table_statements() if "school_enrolments_student" in sql)
+)
+WRONG_NAMES = DerivedScript("UPDATE school_people SET name = hex(zeroblob(1000000))")
 
 
 def execute(path: Path, script: str) -> None:
@@ -276,3 +285,145 @@ def test_the_update_covers_every_versioned_database_that_a_node_creates(tmp_path
     listed = {path for pattern in upgrade.STORES for path in data.glob(pattern)}
     assert set(filter(is_versioned, data.rglob("*.db"))) == listed
     assert len(listed) == len(upgrade.STORES)
+
+
+# Derived tables
+
+
+def forbid_replay(_percent: int) -> None:
+    pytest.fail("the log was replayed")
+
+
+def differing_tables(folder: Path) -> list[str]:
+    return [difference.table for difference in compare_with_replay(folder, lambda _: None)]
+
+
+def test_altered_and_renamed_tables_need_no_replay(folder: Path) -> None:
+    execute(folder / "ledger.db", "ALTER TABLE school_erased RENAME TO school_old")
+    execute(folder / "ledger.db", "ALTER TABLE school_enrolments DROP COLUMN [group]")
+    script = DerivedScript("""ALTER TABLE school_old RENAME TO school_erased;
+        ALTER TABLE school_enrolments ADD COLUMN "group"  INTEGER NOT NULL DEFAULT 0""")
+    with ledger_migrations(script, ADD_INDEX):
+        update(folder, forbid_replay)
+        assert differing_tables(folder) == []
+    with pytest.raises(DataVersionError, match=f"Install version {__version__} or later"):
+        update(folder)
+
+
+def test_replay_corrects_an_earlier_migration_and_replaces_the_pending_ones(folder: Path) -> None:
+    with ledger_migrations(ADD_INDEX, WRONG_NAMES):
+        update(folder, forbid_replay)
+        assert differing_tables(folder) == ["school_people"]
+        failing = DerivedScript("DROP TABLE school_absent")
+        with ledger_migrations(failing, REPLAY, failing, NEW_TABLE):
+            update(folder)
+            assert differing_tables(folder) == []
+    execute(folder / "ledger.db", "SELECT 1 FROM added")
+
+
+def test_new_database_skips_derived_scripts(tmp_path: Path) -> None:
+    with ledger_migrations(ADD_INDEX, NEW_TABLE), closing(LogStorage.open(tmp_path)) as storage:
+        assert tables.table_names(storage.db) == []
+        assert migrations.has_table(storage.db, "added")
+
+
+@pytest.mark.parametrize(
+    ("script", "error"),
+    [
+        ("UPDATE school_people SET name = NULL", DataVersionError),
+        ("UPDATE school_people SET person = 'text'", DataVersionError),
+        ("PRAGMA max_page_count=1; UPDATE school_people SET surname = name", DiskFullError),
+    ],
+)
+def test_failed_derived_script_changes_nothing(folder: Path, script: str, error: type[Exception]) -> None:
+    before = contents(folder)
+    with (
+        ledger_migrations(ADD_INDEX, WRONG_NAMES, DerivedScript(script)),
+        pytest.raises(error, match=f"version {PREVIOUS}"),
+    ):
+        update(folder)
+    assert contents(folder) == before
+
+
+def test_power_cut_after_a_derived_script_leaves_the_old_data(folder: Path) -> None:
+    before = contents(folder)
+    with ledger_migrations(ADD_INDEX, WRONG_NAMES), closing(LogStorage.open(folder)):
+        image = shutil.copytree(folder, folder.with_name("image"), ignore=shutil.ignore_patterns("*-shm"))
+    assert (image / "ledger.db-wal").stat().st_size
+    assert contents(image) == before
+
+
+def test_only_a_confirmed_repair_is_updated_before_its_installation(folder: Path, tmp_path: Path) -> None:
+    staging = folder.rename(tmp_path / STAGING_FOLDER)
+    asyncio.run(upgrade.update_staged_repair(tmp_path, forbid_replay))
+    save_cluster_info(staging, ClusterInfo(SeededSchool().cluster_id, 2, 2, {}))
+    asyncio.run(upgrade.update_staged_repair(tmp_path, lambda _: None))
+    assert differing_tables(staging) == []
+
+
+@pytest.mark.parametrize(
+    ("damage", "message"),
+    [
+        ("UPDATE school_erased SET author = 0", "school_erased first differs at row 1."),
+        ("DELETE FROM school_erased", "school_erased first differs at row 1."),
+        ("INSERT INTO school_erased VALUES (31, x'', 0, 0, 0)", "school_erased first differs at row 2."),
+    ],
+)
+def test_check_reports_a_wrong_row_and_rebuilds_only_on_request(
+    folder: Path, capsys: pytest.CaptureFixture[str], damage: str, message: str
+) -> None:
+    update(folder)
+    execute(folder / "ledger.db", damage)
+    before = contents(folder)
+    command = ["check", "--tables", "--data", str(folder)]
+    assert admin.main(command) == 1
+    assert capsys.readouterr().out.splitlines() == [message]
+    assert contents(folder) == before
+    assert admin.main([*command, "--rebuild"]) == 0
+    assert admin.main(command) == 0
+
+
+@pytest.mark.parametrize(
+    ("damage", "message"),
+    [
+        ("UPDATE raft_log SET payload = x'00' WHERE idx = 9", "Repair the school"),
+        ("DELETE FROM raft_log WHERE idx = 9", "Repair the school"),
+        ("UPDATE ledger_state SET digest = head", "other results"),
+        ("INSERT INTO raft_snapshot VALUES (9, 1, x'', 0)", "on a storage computer"),
+        ("PRAGMA user_version=999", "newer version"),
+    ],
+)
+def test_check_rebuilds_nothing_from_a_log_that_it_cannot_verify(
+    folder: Path, capsys: pytest.CaptureFixture[str], damage: str, message: str
+) -> None:
+    update(folder)
+    execute(folder / "ledger.db", damage)
+    before = contents(folder)
+    assert admin.main(["check", "--tables", "--rebuild", "--data", str(folder)]) == 1
+    assert message in capsys.readouterr().err
+    assert contents(folder) == before
+
+
+def test_check_ignores_what_the_node_writes_meanwhile(folder: Path) -> None:
+    update(folder)
+    assert not compare_with_replay(
+        folder, lambda _: execute(folder / "ledger.db", "DELETE FROM school_erased")
+    )
+
+
+def test_interrupted_rebuild_changes_nothing(folder: Path) -> None:
+    update(folder)
+    before = contents(folder)
+
+    def interrupt(_percent: int) -> None:
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        replace_with_replay(folder, interrupt)
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize("arguments", ["", "drive --tables", "--tables --open", "drive --rebuild"])
+def test_check_takes_either_a_backup_or_the_tables(arguments: str) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        admin.main(["check", *arguments.split()])

@@ -38,7 +38,9 @@ from tests.upgrade.lab import (
     TOTAL,
     Writes,
     add_computer,
+    assert_tables_match_log,
     grade_late_work,
+    has_replayed_for_update,
     instructor_desk,
     wait_for_new_rules,
     wait_until_held_back_by,
@@ -213,6 +215,8 @@ async def test_rolling_update_during_an_exam(room: Classroom, release: Release) 
     written = await release.call(new_app.use_new_features, instructor_desk(room, last))
     assert written.keys() == new_app.FEATURES.keys()
     await wait_until_in_step(nodes)
+    assert not any(map(has_replayed_for_update, nodes))
+    await assert_tables_match_log(first, release)
 
 
 def test_outdated_voters_still_form_a_quorum_and_catch_up(room: Classroom, release: Release) -> None:

@@ -25,7 +25,9 @@ from tests.upgrade import new_app
 from tests.upgrade.lab import (
     TOTAL,
     add_computer,
+    assert_tables_match_log,
     grade_late_work,
+    has_replayed_for_update,
     instructor_desk,
     wait_for_new_rules,
     wait_until_held_back_by,
@@ -33,6 +35,7 @@ from tests.upgrade.lab import (
     wait_until_outdated,
 )
 from tests.upgrade.next_release import (
+    COLUMN,
     FIELD,
     INDEX,
     NEXT_VERSION,
@@ -109,6 +112,7 @@ def test_release_that_changes_history_is_refused_and_names_the_previous_one(
     async def run() -> None:
         with pytest.raises(ClientError, match=__version__):
             await faulty.install(node)
+        assert has_replayed_for_update(node)
         await faulty.install(spare)
         with pytest.raises(ClientError, match=__version__):
             await restore(room, spare)
@@ -119,6 +123,23 @@ def test_release_that_changes_history_is_refused_and_names_the_previous_one(
         assert await percents(room) == [TOTAL]
 
     asyncio.run(run())
+
+
+@async_test
+async def test_check_finds_and_rebuilds_a_column_that_a_release_left_unfilled(
+    room: Classroom, tmp_path: Path
+) -> None:
+    faulty = Release.build(tmp_path / "faulty", (VERSION, *COLUMN))
+    (node,) = room.school.nodes
+    await faulty.install(node)
+    assert "in use" in (await faulty.check_tables(node, "--rebuild")).stderr
+    await asyncio.to_thread(node.stop)
+    rebuild = await faulty.check_tables(node, "--rebuild")
+    assert "school_assignments_seen first differs at row 1." in rebuild.stdout, rebuild.stderr
+    await node.restart()
+    await wait_until_in_step([node])
+    await assert_tables_match_log(node, faulty)
+    assert await percents(room) == [TOTAL]
 
 
 def test_previous_release_refuses_newer_data_and_backups_and_names_the_next_one(

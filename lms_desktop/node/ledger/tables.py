@@ -1,5 +1,6 @@
 """Creates and drops the tables derived from the log. The log's own tables are not touched."""
 
+import re
 import sqlite3
 from contextlib import closing
 from functools import lru_cache
@@ -18,6 +19,8 @@ _SCHEMA: Final = (
     *CLIENT_SESSIONS_SCHEMA,
 )
 _IS_DERIVED: Final = "(name GLOB 'ledger_*' OR name GLOB 'school_*')"
+_SQL_TOKEN: Final = re.compile(r"--.*|'[^']*'|\w+|[^\s\"]")
+"""A comment, a string, a word or a symbol other than the quotes around a name."""
 
 
 def create(db: sqlite3.Connection) -> None:
@@ -43,13 +46,13 @@ def are_current(db: sqlite3.Connection) -> bool:
     return actual == current_schema()
 
 
-def current_schema() -> list[tuple[str, str | None]]:
+def current_schema() -> list[tuple[str, str]]:
     """Return what `read_schema` finds in a database that this version has created."""
     return list(_schema_of((*_SCHEMA, *rules.registered_table_statements())))
 
 
 @lru_cache(maxsize=1)
-def _schema_of(statements: tuple[str, ...]) -> tuple[tuple[str, str | None], ...]:
+def _schema_of(statements: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
     """The result is cached because a starting node checks its schema several times."""
     with closing(sqlite3.connect(":memory:")) as scratch:
         for statement in statements:
@@ -63,6 +66,12 @@ def table_names(db: sqlite3.Connection) -> list[str]:
     return [name for (name,) in rows]
 
 
-def read_schema(db: sqlite3.Connection) -> list[tuple[str, str | None]]:
-    """Return (name, SQL) of the derived tables and their indexes, sorted."""
-    return db.execute(f"SELECT name, sql FROM sqlite_master WHERE {_IS_DERIVED} ORDER BY name").fetchall()
+def read_schema(db: sqlite3.Connection) -> list[tuple[str, str]]:
+    """Return (name, normalised SQL) of the derived tables and their indexes, sorted."""
+    rows = db.execute(f"SELECT name, sql FROM sqlite_master WHERE {_IS_DERIVED} ORDER BY name")
+    return [(name, _normalise(sql)) for name, sql in rows]
+
+
+def _normalise(sql: str) -> str:
+    """Remove comments, spacing and quoting, in which a table that was altered differs from a new one."""
+    return " ".join(token for token in _SQL_TOKEN.findall(sql) if not token.startswith("--"))

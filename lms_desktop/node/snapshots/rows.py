@@ -12,6 +12,7 @@ import msgpack
 
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.storage.database import insert_all
+from lms_desktop.node.storage.migrations import read_version
 from lms_desktop.trust.hashes import hash_snapshot_schema
 from lms_desktop.wire import WireError, encode
 
@@ -23,8 +24,8 @@ LARGE_CHUNK_BYTES: Final = 1 << 20
 
 
 def hash_schema(db: sqlite3.Connection) -> bytes:
-    """Return a hash that differs between program versions with different tables."""
-    return hash_snapshot_schema(encode(tables.read_schema(db)))
+    """Return a hash that differs between program versions with different tables or migrations."""
+    return hash_snapshot_schema(encode((read_version(db), tables.read_schema(db))))
 
 
 def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
@@ -34,7 +35,7 @@ def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
     for table in tables.table_names(db):
         name = pack(table)
         chunk = bytearray()
-        for row in db.execute(_select_all(db, table)):
+        for row in read_table(db, table):
             chunk += pack(row)
             if len(chunk) >= (CHUNK_BYTES if full_chunks < SMALL_CHUNKS else LARGE_CHUNK_BYTES):
                 full_chunks += 1
@@ -44,12 +45,14 @@ def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
             yield name + chunk
 
 
-def _select_all(db: sqlite3.Connection, table: str) -> str:
+def read_table(db: sqlite3.Connection, table: str) -> sqlite3.Cursor:
+    """Return a table's rows in the order of a snapshot."""
     columns = db.execute("SELECT name, pk FROM pragma_table_info(?) ORDER BY cid", (table,)).fetchall()
     values = [f'"{name}"' for name, _ in columns]
     (without_rowid,) = db.execute("SELECT wr FROM pragma_table_list(?)", (table,)).fetchone()
     key = [f'"{name}"' for name, rank in sorted(columns, key=lambda column: column[1]) if rank]
-    return f"SELECT {', '.join(values)} FROM {table} ORDER BY {', '.join(key) if without_rowid else 'rowid'}"
+    order = ", ".join(key) if without_rowid else "rowid"
+    return db.execute(f"SELECT {', '.join(values)} FROM {table} ORDER BY {order}")
 
 
 def prepare_load(db: sqlite3.Connection) -> list[str]:

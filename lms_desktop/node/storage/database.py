@@ -84,6 +84,7 @@ segment's configurations in `raft_history`. `raft_erasures` has the tombstones t
 See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
 MIGRATIONS: Final = (_VERSION_1,)
+"""The scripts of both the log's tables and the derived ones (`migrations.DerivedScript`), in one order."""
 LOG_TABLES: Final = (
     "raft_meta",
     "raft_state",
@@ -267,9 +268,9 @@ def _check_integrity(db: sqlite3.Connection) -> None:
         db.set_progress_handler(None, 0)
 
 
-def check_log_tables(db: sqlite3.Connection) -> None:
-    """Raise `sqlite3.DatabaseError` if the structure of one of the `LOG_TABLES` is damaged."""
-    for table in LOG_TABLES:
+def check_log_tables(db: sqlite3.Connection, tables: Sequence[str] = LOG_TABLES) -> None:
+    """Raise `sqlite3.DatabaseError` if the structure of one of the `tables` is damaged."""
+    for table in tables:
         _quick_check(db, f"'{table}'")
 
 
@@ -299,6 +300,14 @@ def insert_all(db: sqlite3.Connection, table: str, rows: Sequence[Sequence[objec
         values = tuple(chain.from_iterable(rows[start : start + count]))
         db.execute(_insert_sql(table, len(rows[0]), count), values)
         start += count
+
+
+def copy_table(source: sqlite3.Connection, target: sqlite3.Connection, table: str) -> None:
+    """Replace the rows of a table with those in another database of the same schema."""
+    target.execute(f"DELETE FROM {table}")
+    cursor = source.execute(f"SELECT * FROM {table}")
+    while rows := cursor.fetchmany(MAX_ROWS_PER_INSERT):
+        insert_all(target, table, rows)
 
 
 @cache

@@ -212,10 +212,7 @@ class LogStorage:
     def copy_from(self, source: sqlite3.Connection) -> None:
         """Replace the log, hard state and incarnation with another database's, in the open transaction."""
         for table in database.LOG_TABLES:
-            self.db.execute(f"DELETE FROM {table}")
-            cursor = source.execute(f"SELECT * FROM {table}")
-            while rows := cursor.fetchmany(database.MAX_ROWS_PER_INSERT):
-                database.insert_all(self.db, table, rows)
+            database.copy_table(source, self.db, table)
         self._reload_bounds()
 
     def start_from_snapshot(

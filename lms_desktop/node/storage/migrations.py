@@ -1,4 +1,4 @@
-"""Schema versions and migrations for the databases that cannot be derived from the log.
+"""Schema versions and migrations for a node's databases.
 
 A store's schema is a sequence of SQL scripts, of which the first creates it. `PRAGMA user_version` is 100
 plus the number of scripts that have run. The table `written_by` names a release that can open the file, for
@@ -19,6 +19,25 @@ from lms_desktop.system import filesystem
 _BASE_VERSION: Final = 100
 _UNPUBLISHED_VERSIONS: Final = (1, 2)
 """The `user_version` values of the versions before 0.4.0, which refuse ours in turn as too new."""
+_SCRIPT_ERRORS: Final = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
+_SCRATCH_CACHE_KIB: Final = 64 << 10
+
+
+class DerivedScript(str):
+    """A migration of the tables that are derived from the log (ADR 0105).
+
+    It must leave exactly the schema and rows that a replay would, and use no other tables. A database without
+    derived tables skips it, because they will be created in their current form.
+    """
+
+    __slots__ = ()
+
+
+REPLAY: Final = DerivedScript("CREATE TABLE IF NOT EXISTS ledger_needs_replay (id INTEGER)")
+"""The migration for data that only the log holds. No release has this table, so the update replays the log.
+
+The other pending derived scripts are skipped, because they may need that data.
+"""
 
 
 def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> None:
@@ -31,20 +50,53 @@ def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> No
     version = check_version(db, path, migrations)
     if version == len(migrations):
         return
-    scripts = list(migrations[version:])
+    scripts = _applicable_scripts(db, migrations[version:])
     if not version:
         scripts.append("CREATE TABLE written_by (program TEXT) STRICT; INSERT INTO written_by VALUES (NULL)")
     scripts.append(f"PRAGMA user_version={_BASE_VERSION + len(migrations)}")
     try:
         db.executescript("\n;".join(("BEGIN IMMEDIATE", *scripts)))
     except sqlite3.DatabaseError as error:
-        if not version or error.sqlite_errorcode & 0xFF not in (
-            sqlite3.SQLITE_ERROR,
-            sqlite3.SQLITE_CONSTRAINT,
-        ):
+        if not version or error.sqlite_errorcode & 0xFF not in _SCRIPT_ERRORS:
             raise
         raise update_failed_error(db, path, str(error)) from error
     record_program(db)
+
+
+def _applicable_scripts(db: sqlite3.Connection, pending: Sequence[str]) -> list[str]:
+    others = [script for script in pending if not isinstance(script, DerivedScript)]
+    if not has_table(db, "ledger_state"):
+        return others
+    if REPLAY in pending:
+        return [*others, REPLAY]
+    return list(pending)
+
+
+def has_table(db: sqlite3.Connection, name: str) -> bool:
+    """Return whether the database has a table with this name."""
+    return bool(db.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (name,)).fetchall())
+
+
+def read_version(db: sqlite3.Connection) -> int:
+    """Return the number of scripts that have run, unchecked. It is negative for an empty database."""
+    return int(db.execute("PRAGMA user_version").fetchone()[0]) - _BASE_VERSION
+
+
+def empty_copy(db: sqlite3.Connection) -> sqlite3.Connection:
+    """Open a temporary database with the schema and version of `db`, and no rows.
+
+    What outgrows its cache goes to a file that is deleted even if the process is killed
+    (https://www.sqlite.org/inmemorydb.html#temp_db).
+    """
+    statements = db.execute(
+        "SELECT sql FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' ORDER BY type <> 'table'"
+    ).fetchall()
+    copy = sqlite3.connect("", isolation_level=None, cached_statements=256)
+    copy.execute(f"PRAGMA cache_size=-{_SCRATCH_CACHE_KIB}")
+    copy.execute(f"PRAGMA user_version={_BASE_VERSION + read_version(db)}")
+    for (statement,) in statements:
+        copy.execute(statement)
+    return copy
 
 
 def check_version(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> int:
@@ -53,10 +105,9 @@ def check_version(db: sqlite3.Connection, path: Path, migrations: Sequence[str])
     Raises:
         DataVersionError: A newer release wrote the database, or a version before 0.4.0.
     """
-    stored: int = db.execute("PRAGMA user_version").fetchone()[0]
-    if stored in _UNPUBLISHED_VERSIONS:
+    version = read_version(db)
+    if _BASE_VERSION + version in _UNPUBLISHED_VERSIONS:
         raise unpublished_data_error(path)
-    version = stored - _BASE_VERSION
     if version > len(migrations):
         raise too_new_error(db, path)
     if version <= 0 and db.execute("SELECT 1 FROM sqlite_master").fetchall():

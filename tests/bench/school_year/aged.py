@@ -1,4 +1,4 @@
-"""What a school's age costs: disk space, daily screens, joining and an update's replay.
+"""What a school's age costs: disk space, daily screens, joining and updating.
 
 Two schools have the same class, teacher and yearly work. One is at the end of its first year, and the other
 at the end of its fifth. A build without school years archives each year's courses instead of finishing it,
@@ -8,8 +8,9 @@ Metrics:
     storage_mb: The allocated size of the older school's data folder, after archiving its finished years.
     storage_unarchived_mb: The same before archiving.
     join_ms: CPU time of a new workstation, from the start of its process until it has applied the log.
-    replay_ms: CPU time of rebuilding that workstation's tables from its log, as after an update.
-        Both are medians of `WORKSTATIONS` computers.
+    update_ms: CPU time of that workstation's update to a release that indexes a table with a row per entry.
+    replay_ms: CPU time of an update that must rebuild its tables from its log.
+        All three are medians of `WORKSTATIONS` computers.
     *_year1_ms, *_year5_ms, *_growth: CPU time of app and node for a daily task in each school, and their
         ratio. See `aged_window.py`.
 """
@@ -32,11 +33,13 @@ from lms_desktop.client.courses.years import finish_year, new_year, save_calenda
 from lms_desktop.client.session import Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes, reserve_ports
-from lms_desktop.node.upgrade import open_storage
+from lms_desktop.node.storage import migrations
+from lms_desktop.node.upgrade import check_versions, open_storage
 from lms_desktop.school.deadlines import DAY
 from tests.bench.school_year.builder import SNAPSHOT_INTERVAL, YearBuilder
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
 from tests.e2e.lab import has_blob
+from tests.support.migrations import ledger_migrations
 from tests.support.year_archives import archive_year
 
 YEARS = 5
@@ -151,7 +154,23 @@ async def _measure_workstation(school: AgedBuilder, folder: Path, name: str) -> 
     (await open_storage(node.data, SNAPSHOT_INTERVAL, percentages.append)).close()
     replay_ms = cpu_ms(None) - started
     assert 100 in percentages, "the log was not replayed"
-    return {"entries": entries, "join_ms": join_ms, "replay_ms": replay_ms}
+    update_ms = await measure_update(node.data)
+    return {"entries": entries, "join_ms": join_ms, "replay_ms": replay_ms, "update_ms": update_ms}
+
+
+async def measure_update(data: Path) -> float:
+    """Return `update_ms` for a stopped node's data folder, which this build cannot open afterwards."""
+    with closing(sqlite3.connect(data / "ledger.db")) as db, db:
+        (index,) = db.execute("SELECT sql FROM sqlite_master WHERE name = 'ledger_command_ids'").fetchone()
+        db.execute("DROP INDEX ledger_command_ids")
+    scripts = [migrations.DerivedScript(index)] if hasattr(migrations, "DerivedScript") else []
+    with ledger_migrations(*scripts):
+        started = cpu_ms(None)
+        assert check_versions(data)
+        (await open_storage(data, SNAPSHOT_INTERVAL, lambda _: None)).close()
+        update_ms = cpu_ms(None) - started
+        assert not check_versions(data)
+    return update_ms
 
 
 def _allocated_mb(folder: Path) -> float:

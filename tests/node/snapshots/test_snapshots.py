@@ -26,9 +26,11 @@ from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
 from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.snapshots.voter_history import VOTER_CHAIN_FILE
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.storage.migrations import REPLAY, DerivedScript
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine, save_cluster_info
 from lms_desktop.protocol.peers import GetLogEntry, GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
+from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.machines.machines import GuestTokenAdd
 from lms_desktop.school.people.people import PersonRename
@@ -44,6 +46,7 @@ from lms_desktop.wire import WireError
 from tests.node.endpoints import Endpoint, connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables
+from tests.support.migrations import ledger_migrations
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -284,6 +287,44 @@ async def test_voters_updated_at_different_entries_offer_the_same_snapshot(lab: 
     guest = lab.guest()
     assert await guest.install()
     lab.assert_catches_up(guest)
+
+
+@with_lab
+async def test_migrated_and_replayed_snapshots_are_identical_and_a_damaged_one_is_dropped(
+    lab: SnapshotLab,
+) -> None:
+    old_guest = lab.guest()
+    assert await old_guest.install()
+    old_guest.storage.shrink_wal()
+    guest_folder = lab.folder / "updated guest"
+    guest_folder.mkdir()
+    shutil.copy(old_guest.storage.path, guest_folder)
+    for voter in VOTERS:
+        me = lab.running[voter].local_machine
+        await lab.stop(voter)
+        save_cluster_info(me.folder, me.cluster)
+    migrated, replayed, damaged = VOTERS
+    lab.path(damaged).write_bytes(lab.path(damaged).read_bytes().replace(b"Erasable", b"Erasible"))
+    table = "CREATE TABLE IF NOT EXISTS school_next AS SELECT 7 AS value"
+    with patch.object(rules, "_TABLES", [*rules.registered_table_statements(), table]):
+        with ledger_migrations(REPLAY):
+            (await upgrade.open_storage(lab.folder / str(replayed), INTERVAL, lambda _: None)).close()
+        with ledger_migrations(DerivedScript(table)):
+            for folder in (lab.folder / str(migrated), lab.folder / str(damaged), guest_folder):
+                storage = await upgrade.open_storage(folder, INTERVAL, lambda _: pytest.fail("replayed"))
+                with closing(storage), closing(Ledger(storage.db, storage)) as ledger:
+                    assert ledger.applied >= INTERVAL
+            assert lab.path(migrated).read_bytes() == lab.path(replayed).read_bytes()
+            for voter in VOTERS:
+                lab.start_voter(voter)
+            assert not (await lab.offer(damaged)).snapshots
+            assert await lab.guest().install()
+
+
+@with_lab
+async def test_snapshot_from_before_a_migration_of_rows_is_ignored(lab: SnapshotLab) -> None:
+    with ledger_migrations(DerivedScript("UPDATE school_people SET name = trim(name)")):
+        assert not await lab.guest().install()
 
 
 @with_lab
