@@ -67,7 +67,6 @@ class StudentOverview:
     announcements: Sequence[AnnouncementRow]
     pending_rewraps: Sequence[PendingRewrapRow]
     practice: Sequence[SubmissionStatusRow] = ()
-    topics: Sequence[SubmissionStatusRow] = ()  # Voluntary discussions in which they have not posted.
     colours: CourseColours = field(default_factory=dict)
 
     @property
@@ -164,7 +163,6 @@ async def load_student_overview(session: Session) -> StudentOverview:
         announcements,
         rewraps,
         _choose_practice(statuses, now),
-        [status for status in statuses if _invites_posts(status, now)],
         _colours(await session.query(list_courses, user_id, scope=CURRENT_COURSES)),
     )
 
@@ -272,13 +270,6 @@ async def _count_unmarked_answers(session: Session, summary: GradingSummaryRow) 
 
 def _colours(courses: Sequence[CourseRow]) -> CourseColours:
     return {row.course: row.content.colour for row in courses}
-
-
-def _invites_posts(status: SubmissionStatusRow, now: int) -> bool:
-    if not (status.kind.has_posts and status.accepts_submissions(now)):
-        return False
-    work = status.status_at(now)
-    return work.facts.is_voluntary and work.state is WorkState.NOT_REQUIRED
 
 
 def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[SubmissionStatusRow]:

@@ -145,7 +145,6 @@ class InboxItem:
         course: Id of the related course, or 0.
         notice: The details of a rejected command, if the notification is about one.
         post: The post to show in the topic `number`.
-        is_voluntary: It is about a discussion in which the student need not post.
     """
 
     kind: InboxKind
@@ -158,7 +157,6 @@ class InboxItem:
     student: int | None = None
     notice: RejectionNotice | None = None
     post: int | None = None
-    is_voluntary: bool = False
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -169,7 +167,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items = [
             *_grade_items(overview, await list_new_scripts(session)),
             *_student_items(overview),
-            *await _assignment_items(session, [*overview.due, *overview.practice, *overview.topics]),
+            *await _assignment_items(session, [*overview.due, *overview.practice]),
             *await _topic_reply_items(session),
             *await _report_card_items(session),
             *await _submission_conflict_items(session),
@@ -363,8 +361,7 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
         title = title.format(title=row.title)
         key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
         items = returned if row.needs_resubmission or row.assignment in withdrawn else new
-        item = InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course)
-        items.append(replace(item, is_voluntary=row.facts(timestamp).is_voluntary))
+        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
     assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
     topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
     return [

@@ -358,6 +358,8 @@ def _is_to_do(facts: WorkFacts, *, is_required: bool, has_grade: bool) -> bool:
     if not facts.expects_work:
         # Without a due date, the student could never clear it from the list.
         return dates.has_due_date and not (dates.is_past_due or has_grade)
+    if facts.is_voluntary:
+        return not (dates.is_upcoming or has_grade)
     # A zero for missing work can still be made up. A node cannot tell it from another grade, so the node
     # lists the work, and the student's app decides again once it has decrypted the grade.
     may_be_zero = facts.released in (GradeResult.ZERO, GradeResult.UNOPENED) or facts.released.is_unreadable

@@ -63,6 +63,7 @@ KIND_LABELS = {
 SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_("Error")}
 _KINDS_WITH_OWN_CARD = (
     InboxKind.ASSIGNMENT,
+    InboxKind.DISCUSSION,
     InboxKind.MATERIAL,
     InboxKind.QUESTION,
     InboxKind.PENDING_REWRAP,
@@ -82,9 +83,6 @@ def build_entries(items: Sequence[InboxItem], role: Role) -> list[InboxEntry]:
 def _is_notification(item: InboxItem, role: Role) -> bool:
     if item.kind is InboxKind.ANNOUNCEMENT:
         return role is Role.ADMINISTRATOR  # The other dashboards show announcements in full.
-    if item.kind is InboxKind.DISCUSSION:
-        is_group = not item.number
-        return item.is_voluntary or is_group  # Required discussions are listed with the work that is due.
     return item.kind not in _KINDS_WITH_OWN_CARD
 
 

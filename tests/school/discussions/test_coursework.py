@@ -70,7 +70,7 @@ def test_a_late_reply_is_late_work(classroom: Classroom) -> None:
     assert [row.submitted for row in list_submission_times(world.db, (reply,))] == [late.submitted]
 
 
-def test_an_ungraded_topic_without_a_due_date_is_no_task(classroom: Classroom) -> None:
+def test_an_ungraded_topic_without_a_due_date_is_to_do_but_never_missing(classroom: Classroom) -> None:
     db = classroom.world.db
     progress = list_student_progress(db, classroom.ann)
     debate = Debate(classroom)
@@ -78,8 +78,11 @@ def test_an_ungraded_topic_without_a_due_date_is_no_task(classroom: Classroom) -
     debate.post(classroom.bo)
     assert to_do(debate, classroom.ann)
     assert to_grade(debate) == 0
-    debate.change(due=NO_DUE_DATE)
+    debate.change(due=NO_DUE_DATE, opens=START + DAY)
     assert not to_do(debate, classroom.ann)
+    debate.change(opens=None)
+    assert to_do(debate, classroom.ann)
+    assert not to_do(debate, classroom.bo)
     assert list_student_progress(db, classroom.ann) == progress
     (status,) = get_student_status(db, debate.topic, classroom.ann)
     assert not status.status_at(START + 1000 * DAY).is_missing

@@ -117,12 +117,12 @@ def test_a_grade_from_before_the_first_post_waits_for_a_decision(
     assert row.submission == (None if points and choice == "keep" else post)
 
 
-def test_an_optional_discussion_is_announced_but_is_not_due(omar: Actor, open_app) -> None:
+def test_an_optional_discussion_is_announced_and_listed_but_not_required(omar: Actor, open_app) -> None:
     topic = publish_topic(omar, grading=GradingType.UNGRADED, points=0)
     mia = open_app("A").sign_in("mia").window.session
     (item,) = (item for item in omar.run(load_inbox(mia)) if item.number == topic)
     assert (item.kind, item.title) == (InboxKind.DISCUSSION, "New discussion: “Later school days”")
-    assert topic not in {status.assignment for status in omar.run(load_student_overview(mia)).due}
+    assert topic in {status.assignment for status in omar.run(load_student_overview(mia)).due}
     (entry,) = (entry for entry in omar.run(load_own_grades(mia)) if entry.assignment == topic)
     assert status_badge(entry) == ("Not required", "")
 

@@ -43,10 +43,9 @@ def test_badge_counts_notifications_and_enter_opens_one(open_app) -> None:
 
 def test_notifications_start_with_errors_and_repeat_no_other_card() -> None:
     rejected = InboxItem(InboxKind.REJECTED, "r1", "Rejected", "History", 1)
-    required = InboxItem(InboxKind.DISCUSSION, "d1", "Debate", "History", 2, 9)
-    voluntary = InboxItem(InboxKind.DISCUSSION, "d2", "Ideas", "History", 3, 10, is_voluntary=True)
-    entries = build_entries([MATERIAL, FEEDBACK, voluntary, required, rejected], Role.STUDENT)
-    assert [entry.item for entry in entries if entry.is_notification] == [rejected, FEEDBACK, voluntary]
+    discussion = InboxItem(InboxKind.DISCUSSION, "d1", "Debate", "History", 2, 9)
+    entries = build_entries([MATERIAL, FEEDBACK, discussion, rejected], Role.STUDENT)
+    assert [entry.item for entry in entries if entry.is_notification] == [rejected, FEEDBACK]
 
 
 def test_instructor_inbox_lists_unanswered_question(open_app) -> None:
