@@ -84,6 +84,9 @@ FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
     "xdotool": "/usr/bin/xdotool",
+    # The other browser engines
+    "firefox-esr": "/usr/bin/firefox-esr",
+    "webkit2gtk-driver": "/usr/bin/WebKitWebDriver",
     # A screen reader
     "orca": "/usr/bin/orca",
     "at-spi2-core": "/usr/libexec/at-spi-bus-launcher",

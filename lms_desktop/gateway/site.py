@@ -48,6 +48,17 @@ _MESSAGES: Final = {
     "offline": N_("Offline. Last updated {when}."),
     "outdated": N_("Last updated {when}."),
     "now": N_("just now"),
+    "installTitle": N_("Add to your Home Screen first"),
+    "installReason": N_(
+        "The Home Screen app keeps your pairing and unsent work. The browser may delete them after a week."
+    ),
+    "installCopy": N_("Copy the pairing link. It works only once."),
+    "installAdd": N_("Choose Share, and then Add to Home Screen."),
+    "installPaste": N_("Open LMS Desktop from the Home Screen, and paste the link."),
+    "link": N_("Pairing link"),
+    "copy": N_("Copy link"),
+    "copied": N_("Copied"),
+    "useBrowser": N_("Pair this browser instead"),
 }
 """The messages that the page's JavaScript shows before Python has started, or if it cannot start."""
 _MIN_COMPRESSED_BYTES: Final = 50_000

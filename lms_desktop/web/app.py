@@ -9,7 +9,13 @@ from pathlib import Path
 from typing import Final, Literal
 
 from lms_desktop.client.concurrency import sleep_unless
-from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.errors import (
+    ClientError,
+    FileWriteError,
+    InvalidInputError,
+    NodeRequestError,
+    SignInError,
+)
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session, revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
@@ -35,6 +41,7 @@ PAIRING_RETRY_S: Final = 5.0
 CHANGE_DELAY_S: Final = 0.2
 """Changes within this time are announced together."""
 _DEVICE_KEY: Final = "device"
+_PROBE_KEY: Final = "probe"
 
 log = logging.getLogger(__name__)
 
@@ -53,7 +60,7 @@ class DeviceStatus:
     While online, `message` can only say why a pairing link was ignored.
     """
 
-    state: Literal["connecting", "online", "offline", "unpaired", "refused"]
+    state: Literal["connecting", "online", "offline", "unpaired", "refused", "no-storage"]
     message: str = ""
     hint: str = ""
 
@@ -263,6 +270,9 @@ class App:
                 hint=_("To use another account, remove this device first."),
             )
             return
+        # The link works only once, so check first that the browser will store the key.
+        await self._storage.write({_PROBE_KEY: b"probe"})
+        await self._storage.write({_PROBE_KEY: None})
         try:
             code = self._pairing_link.rpartition("#pair=")[2].strip()
             device = await pair_device(self._open_socket, code)
@@ -346,6 +356,8 @@ class App:
         elif _is_unpaired(problem):
             problem = notice if isinstance(notice, SignInError) else problem
             status = DeviceStatus("unpaired", problem.message, problem.hint)
+        elif isinstance(problem, FileWriteError):
+            status = DeviceStatus("no-storage", problem.message, problem.hint)
         else:
             status = DeviceStatus(
                 "offline" if is_outage(problem) else "refused", problem.message, problem.hint

@@ -101,6 +101,11 @@ class BrowserStorage:
             return await asyncio.shield(request)  # a promise cannot be cancelled
         except JsException as error:
             log.warning("IndexedDB failed: %s", error)
+            if error.name == "TimeoutError":
+                raise FileWriteError(
+                    _("This browser's storage is not responding."),
+                    hint=_("Copy any text that you have just typed. Then quit the browser and reopen it."),
+                ) from error
             raise FileWriteError(
                 _("This browser cannot store your work."),
                 hint=_("Free up space, allow this site to store data, and try again."),
@@ -197,7 +202,13 @@ def preload(language: str = "en") -> None:
 
 
 def _describe(error: UserFacingError) -> dict[str, object]:
-    code = "offline" if isinstance(error, NodeUnreachableError) else getattr(error, "code", "failed")
+    match error:
+        case NodeUnreachableError():
+            code = "offline"
+        case FileWriteError():
+            code = "storage"
+        case _:
+            code = getattr(error, "code", "failed")
     return {"message": error.message, "hint": error.hint, "location": error.location, "code": code}
 
 

@@ -1,7 +1,7 @@
 """Converts normalised MathML to elements that browsers typeset and screen readers speak.
 
-Browsers implement only MathML Core. Letter styles become Unicode's mathematical letters here, and `page.css`
-draws enclosures, overlaps, and the alignment and rules of tables.
+Chromium implements only MathML Core. Letter styles become Unicode's mathematical letters here, and `page.css`
+draws overlaps, the alignment and rules of tables, and enclosures if the browser does not.
 """
 
 import re

@@ -1,6 +1,7 @@
 """What a device keeps between visits.
 
     device                       `app.PairedDevice`
+    probe                        written and deleted before pairing, to check that the storage works
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     course-file/ITEM/NAME/..     an image, an attachment or a `file_cache.FileListing`, for those screens
     OWNER/draft/NAME             typed text, in UTF-8

@@ -2,16 +2,18 @@
 // See lms_desktop/web/elements.py for the attributes `part`, `action`, `input` and `file`.
 
 import { call, subscribe } from "./runtime.js";
+import { hasNativeEnclosures } from "./enclosures.js";
 import { languageTag, messages } from "./language.js";
 import { attrsOf, h, patch } from "./render.js";
 import { formatAge, readCopy } from "./screen-cache.js";
 import { saveFile, showFile } from "./viewer.js";
 
 const MAX_TAP_MS = 1000;
+const INPUT_METHOD_KEY_CODE = 229;
 const byId = (id) => document.getElementById(id);
 const parts = new Map(); // node -> its loading state
 const lifetimes = new Map(); // node -> AbortController
-const otherTabs = new BroadcastChannel("forms"); // a stale form would overwrite the work that they have saved
+const otherTabs = openChannel("forms"); // a stale form would overwrite the work that they have saved
 const announced = new WeakMap();
 let status = { state: "connecting" };
 let formActions = Promise.resolve();
@@ -24,6 +26,15 @@ const describe = ({ code, message, location, hint }) =>
 
 /** Browsers that do not report their kind of connection may be using mobile data. */
 const isUnmetered = () => ["wifi", "ethernet"].includes(navigator.connection?.type) && !navigator.connection.saveData;
+
+/** Return a channel to the other tabs, or null in a Firefox that blocks site data. */
+function openChannel(name) {
+  try {
+    return new BroadcastChannel(name);
+  } catch {
+    return null;
+  }
+}
 
 /** Return a signal that aborts when the node has left the page. */
 function lifetime(node) {
@@ -80,6 +91,9 @@ const progressOf = (node) => ([fraction, text]) => {
 };
 
 const isScreen = (node) => node.parentNode === byId("screen");
+
+/** While storage fails, a field may hold the only copy of its text, so an error must not replace it. */
+const hasTypedText = (node) => [...node.querySelectorAll("textarea")].some((field) => field.value);
 
 /** Replace a part's content, but not during a tap, and without moving the field that is being typed in. */
 async function replaceContent(node, content) {
@@ -150,6 +164,10 @@ async function handleFailure(node, error, isFirst) {
   const state = parts.get(node);
   const isOffline = error.code === "offline" || status.state === "offline";
   if (isOffline && (state.updated || !isFirst)) return;
+  if (error.code === "storage" && hasTypedText(node)) {
+    toast(describe(error), "danger");
+    return;
+  }
   if (await showCopy(node)) {
     if (!state.hasFailed) toast(describe(error), "danger");
     return;
@@ -185,7 +203,11 @@ function refresh(event) {
 }
 
 function showScreen() {
-  const blocked = { unpaired: "shell.unpaired", refused: "shell.failure" }[status.state];
+  const blocked = {
+    unpaired: "shell.unpaired",
+    refused: "shell.failure",
+    "no-storage": !hasTypedText(byId("screen")) && "shell.failure",
+  }[status.state];
   const [message, args] = [describe(status), { route: route() }];
   byId("announcer").replaceChildren();
   byId("status").textContent = status.state === "online" ? message : "";
@@ -225,7 +247,7 @@ async function act(node, values = {}) {
     const effect = (await (node.closest("form") ? (formActions = formActions.then(run, run)) : run())) ?? {};
     fillFields(effect.fields);
     collapse(node.closest("details[data-collapses]"));
-    otherTabs.postMessage({ fields: effect.fields, isAction: true });
+    otherTabs?.postMessage({ fields: effect.fields, isAction: true });
     if (effect.download) saveFile(...effect.download);
     if (effect.go) location.hash = effect.go;
     toast(effect.message);
@@ -283,16 +305,18 @@ document.addEventListener("input", ({ target }) => {
   const { input } = attrsOf(target);
   if (!input) return;
   call(input.name, { ...input.args, text: target.value }).catch((error) => toast(describe(error), "danger"));
-  otherTabs.postMessage({ fields: { [target.id]: target.value } });
+  otherTabs?.postMessage({ fields: { [target.id]: target.value } });
 });
 
-otherTabs.onmessage = ({ data }) => {
+otherTabs?.addEventListener("message", ({ data }) => {
   fillFields(data.fields);
   if (data.isAction) refresh("uploads");
-};
+});
 
 document.addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.shiftKey || event.isComposing || event.target.enterKeyHint !== "send") return;
+  // Safari ends a composition before it reports the Enter that confirmed it, which only the key code then reveals.
+  const isComposing = event.isComposing || event.keyCode === INPUT_METHOD_KEY_CODE;
+  if (event.key !== "Enter" || event.shiftKey || isComposing || event.target.enterKeyHint !== "send") return;
   event.preventDefault();
   event.target.form.requestSubmit();
 });
@@ -307,6 +331,7 @@ document.addEventListener("copy", (event) => {
 
 document.documentElement.lang = languageTag;
 document.documentElement.dir = messages.direction;
+document.documentElement.classList.toggle("css-enclosures", !hasNativeEnclosures());
 document.querySelector("#splash p").textContent = messages.loading;
 history.scrollRestoration = "manual";
 history.replaceState({ isFirst: true }, "");

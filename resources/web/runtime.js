@@ -1,6 +1,8 @@
 // The page's interface to Python, which runs in a worker. See lms_desktop/web/browser.py for the messages.
 
+import { offerHomeScreen } from "./home-screen.js";
 import { language } from "./language.js";
+import * as storage from "./storage.js";
 
 const calls = new Map();
 const events = new EventTarget();
@@ -43,13 +45,24 @@ function emit(name, detail) {
   events.dispatchEvent(new CustomEvent(name, { detail }));
 }
 
-async function send(message) {
-  (await worker).postMessage(message);
+async function send(message, transfer = []) {
+  (await worker).postMessage(message, transfer);
+}
+
+/** Answer a request of storage-proxy.js. */
+async function serveStorage({ storageId, method, argument }) {
+  try {
+    const result = await storage[method](argument);
+    await send({ storageId, result }, result?.buffer ? [result.buffer] : []);
+  } catch (error) {
+    await send({ storageId, error: { name: error?.name, message: error?.message } });
+  }
 }
 
 function receive({ data }) {
   const pending = calls.get(data.id);
   if ("crash" in data) fail(data.crash);
+  else if ("storageId" in data) serveStorage(data);
   else if ("error" in data) pending?.reject(Object.assign(new Error(), data.error));
   else if ("progress" in data) pending?.onProgress?.(data.progress);
   else if ("result" in data) pending?.resolve(data.result);
@@ -92,8 +105,9 @@ async function followReleases() {
 }
 
 async function start() {
-  const link = takePairingLink();
+  const link = await offerHomeScreen(takePairingLink());
   const python = new Worker("worker.js", { type: "module", name: language });
+  addEventListener("pagehide", () => python.terminate());
   python.onmessage = receive;
   python.onerror = (event) => fail(event.message ?? "worker.js could not be loaded");
   python.addEventListener("message", () => followReleases().catch(console.info), { once: true });
@@ -109,7 +123,9 @@ const worker = start();
 worker.catch((error) => fail(String(error)));
 addEventListener("online", wake);
 document.addEventListener("visibilitychange", wake);
-addEventListener("hashchange", () => {
+// A page that returns from the back/forward cache has neither its worker nor its storage.
+addEventListener("pageshow", (event) => event.persisted && location.reload());
+addEventListener("hashchange", async () => {
   const link = takePairingLink();
-  if (link) send({ type: "wake", link });
+  if (link) send({ type: "wake", link: await offerHomeScreen(link) });
 });

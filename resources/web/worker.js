@@ -8,7 +8,7 @@ import "./mathjax/input.js";
 import "./formulas/parse.js";
 import { gateway } from "./config.js";
 import * as photos from "./photos.js";
-import * as storage from "./storage.js";
+import * as storage from "./storage-proxy.js";
 import sodium from "./vendor/libsodium-wrappers.mjs";
 import createModule from "./vendor/pyodide.asm.mjs";
 import { loadPyodide } from "./vendor/pyodide.mjs";
@@ -109,5 +109,7 @@ async function start() {
 }
 
 const bridge = start();
-onmessage = ({ data }) =>
-  bridge.then((python) => python.receive(data)).catch((error) => postMessage({ crash: error.message }));
+onmessage = ({ data }) => {
+  if ("storageId" in data) storage.receive(data);
+  else bridge.then((python) => python.receive(data)).catch((error) => postMessage({ crash: error.message }));
+};

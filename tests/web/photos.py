@@ -2,7 +2,8 @@
 
 import io
 import random
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from itertools import groupby
 
 from PIL import ExifTags, Image, ImageOps
 
@@ -53,3 +54,11 @@ def plain_photo(colour: str) -> bytes:
     """Return a JPEG of 1200 by 1600 pixels in one colour."""
     Image.new("RGB", (1200, 1600), colour).save(output := io.BytesIO(), "JPEG")
     return output.getvalue()
+
+
+def count_bars(screenshot: bytes, box: Mapping[str, float]) -> int:
+    """Count the dark lines that cross the middle of a DOMRect, from its top to its bottom."""
+    image = Image.open(io.BytesIO(screenshot)).convert("L")
+    middle = round(box["x"] + box["width"] / 2)
+    column = image.crop((middle, round(box["y"]) - 2, middle + 1, round(box["y"] + box["height"]) + 2))
+    return sum(is_dark for is_dark, _run in groupby(level < 200 for level in column.tobytes()))

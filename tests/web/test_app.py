@@ -227,3 +227,17 @@ def test_a_wrong_clock_on_the_device_is_corrected(
                 assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
 
     asyncio.run(scenario())
+
+
+def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        phone.storage.clear()
+        phone.storage.is_full = True
+        async with phone.tab(await phone.link()) as app:
+            assert app.status.state == "no-storage"
+            phone.storage.is_full = False
+            app.wake()
+            await eventually(lambda: app.status.state != "no-storage")
+            assert app.status.state == "online"
+
+    with_phone(classroom, scenario)

@@ -1,13 +1,8 @@
 """The worker, its storage and the service worker, in Chromium."""
 
 import asyncio
-import contextlib
-import mimetypes
-from collections.abc import AsyncIterator
 from pathlib import Path
 
-from aiohttp import web
-from aiohttp.test_utils import TestServer
 from playwright.async_api import Page, expect
 
 from lms_desktop.client.home_access.pairing import offer_pairing
@@ -21,6 +16,7 @@ from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
+from tests.web.static_host import static_host
 
 
 async def submit(page: Page, assignment: int, name: str, text: str) -> None:
@@ -73,18 +69,6 @@ def test_a_phone_survives_outages_and_explains_cleared_storage(
             await wait_for_status(page, "online")
 
     asyncio.run(scenario())
-
-
-@contextlib.asynccontextmanager
-async def static_host(folder: Path) -> AsyncIterator[str]:
-    async def serve(request: web.Request) -> web.Response:
-        path = folder / (request.match_info["path"] or "index.html")
-        return web.Response(body=path.read_bytes(), content_type=mimetypes.guess_type(path)[0])
-
-    app = web.Application()
-    app.add_routes([web.get("/{path:.*}", serve)])
-    async with TestServer(app) as server:
-        yield f"http://127.0.0.1:{server.port}"
 
 
 async def install_update(page: Page) -> bool:

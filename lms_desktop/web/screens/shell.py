@@ -249,7 +249,7 @@ async def show_device(app: App) -> Element:
         card(
             _("This device"),
             h("p", _("Anyone who uses this browser can see your grades and submit work as you.")),
-            h("p", advice),
+            h("p", advice, " ", _("On an iPhone or iPad, it then needs a new pairing link from school.")),
             h("p.muted", _("Times are in the school's time zone, {zone}.").format(zone=session.zone)),
         ),
         part("shell.unsent", "uploads"),
