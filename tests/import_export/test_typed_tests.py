@@ -53,6 +53,7 @@ LAYOUTS = {
     f"Question: {ORGAN}\nOptions:\n1. Liver\n2. Heart\nAnswer: 2",
     "from a PDF": marked("**{}**", TWO.replace("\n2.\t", " Question 2:\n")),
     "titles": f"Plants\n1. {GAS}\n• **Carbon dioxide**\n• Neon\nAnimals\n1. {ORGAN}\n• Liver\n• **Heart**",
+    "bold labels": marked("**{}**").replace("a.", "**a.**").replace("b.", "**b.**"),
     "ticks": marked("{} ✅"),
     "words": marked("{} (correct)"),
     "asterisks": marked("{} *"),

@@ -29,6 +29,8 @@ def test_a_word_test_becomes_a_published_quiz_and_a_paper_test(open_app, tmp_pat
     table = omar.find("paste_questions.parts")
     table.selectRow(0)
     omar.wait_for_text("Source of the key: Bold type")
+    source = omar.find("paste_questions.source")
+    omar.wait_until(lambda: "\N{OBJECT REPLACEMENT CHARACTER}" in source.toPlainText())
     omar.press("paste_questions.ok")
     omar.wait_for_text("This question has no key.")
     QTest.keyClick(table, Qt.Key.Key_B)

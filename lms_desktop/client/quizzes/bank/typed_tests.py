@@ -70,7 +70,7 @@ async def read_parts(text: str, on_progress: Callable[[int], None]) -> list[Type
 
 
 async def add_parts(
-    bank: ItemBank, parts: Sequence[tuple[TypedPart, PartSettings]], *, category: str, shuffle: bool
+    bank: ItemBank, parts: Sequence[tuple[TypedPart, PartSettings]], *, category: str
 ) -> tuple[list[int], WriteResult | None]:
     """Add questions, all or none. One that the bank already has is not added again.
 
@@ -82,7 +82,7 @@ async def add_parts(
     """
     items: list[QuizItem] = []
     for part, settings in parts:
-        converted = await asyncio.to_thread(part.convert, settings, shuffle=shuffle)
+        converted = await asyncio.to_thread(part.convert, settings)
         if converted.item is None:
             raise InvalidInputError(f"{converted.source}: {' '.join(converted.notes)}")
         item = replace(converted.item, category=normalise_category(category))

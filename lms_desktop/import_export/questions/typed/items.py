@@ -108,20 +108,20 @@ class TypedPart(Struct, frozen=True):
             text += f"\n\n({option_letter(index).lower()}){separator}{option}"
         return text
 
-    def convert(self, settings: PartSettings, *, shuffle: bool) -> ConvertedItem:
+    def convert(self, settings: PartSettings) -> ConvertedItem:
         """Return the question without its images' content, or the reason why it is not valid. Blocking."""
-        item = QuizItem(self.question_text(settings), self._body(settings, shuffle), feedback=self.feedback)
+        item = QuizItem(self.question_text(settings), self._body(settings), feedback=self.feedback)
         return convert_item(source_label(self.title, self.line), lambda _texts: item)
 
-    def _body(self, settings: PartSettings, shuffle: bool) -> AnyBody:
+    def _body(self, settings: PartSettings) -> AnyBody:
         correct = [index in settings.key for index in range(len(self.options))]
         match settings.kind:
             case "single_choice":
                 shares = [FULL_CREDIT * is_correct for is_correct in correct]
-                return SingleChoice(tuple(map(WeightedAnswer, self.options, shares)), shuffle)
+                return SingleChoice(tuple(map(WeightedAnswer, self.options, shares)))
             case "multiple_choice":
                 shares = balanced_credits(correct)
-                return MultipleChoice(tuple(map(WeightedAnswer, self.options, shares)), shuffle)
+                return MultipleChoice(tuple(map(WeightedAnswer, self.options, shares)))
             case "short_answer":
                 return ShortAnswer((WeightedAnswer(settings.answer.strip(), FULL_CREDIT),))
             case "essay":
@@ -162,7 +162,7 @@ def convert_typed_test(source: TypedSource) -> Iterator[ConvertedItem]:
         elif part.settings.needs_key:
             yield ConvertedItem(label, None, (part.origin or _("No answer is marked as correct"),))
         elif part.settings.is_question:
-            result = part.convert(part.settings, shuffle=True)
+            result = part.convert(part.settings)
             item = result.item and replace(result.item, images=used_images(images, [part.source]))
             yield ConvertedItem(label, item, tuple(dict.fromkeys(result.notes + part.notes)))
 
@@ -197,7 +197,7 @@ def _question(question: QuestionSegment, keys: KeyFinder) -> TypedPart:
         feedback=to_markdown(question.explanation),
     )
     # Any key will do to find what else is wrong with the question.
-    trial = part.convert(replace(part.settings, key=key.options or frozenset({0})), shuffle=False)
+    trial = part.convert(replace(part.settings, key=key.options or frozenset({0})))
     return replace(part, notes=(*trial.notes, *_warnings(question)))
 
 

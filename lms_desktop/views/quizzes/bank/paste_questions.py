@@ -28,7 +28,7 @@ from lms_desktop.views.quizzes.bank.paste_review import PasteReview
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import Dialog, check_box, choose_file, line_edit
+from lms_desktop.views.widgets.dialogs import Dialog, choose_file, line_edit
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import make_completer
 
@@ -93,12 +93,11 @@ class PasteQuestionsDialog(Dialog):
         self.tabs = self._build_tabs()
         self._category = line_edit("paste_questions.category", _("Category"), "", 1_000)
         self._category.setCompleter(make_completer(bank.categories, self._category))
-        self._shuffle = check_box("paste_questions.shuffle", _("Options may be shuffled"))
         self._notes = Banner()
         self._bar = named(
             QProgressBar(maximum=0, textVisible=False), "paste_questions.progress", _("Progress")
         )
-        self.add(self.tabs, hbox(label(_("Category")), self._category, self._shuffle, stretch=1))
+        self.add(self.tabs, hbox(label(_("Category")), self._category, stretch=1))
         self.add_status(self._notes, self._bar)
         self._bar.hide()
         self.on_submit = self._add
@@ -214,9 +213,7 @@ class PasteQuestionsDialog(Dialog):
         self._bar.show()
         self.tabs.setEnabled(False)  # A key that changed now would not be saved.
         try:
-            ids, result = await add_parts(
-                self._bank, parts, category=self._category.text(), shuffle=self._shuffle.isChecked()
-            )
+            ids, result = await add_parts(self._bank, parts, category=self._category.text())
         finally:
             if isValid(self):
                 self.tabs.setEnabled(True)

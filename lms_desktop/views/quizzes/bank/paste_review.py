@@ -211,7 +211,9 @@ class PasteReview(QWidget):
         box.clicked.connect(lambda: self._choose(part, index))
         text.clicked.connect(box.click)
         self._boxes.append(box)
-        return hbox(box, text, stretch=1)
+        row = hbox(box, vbox(text, margins=(0, 4, 0, 0)), stretch=1)
+        row.setAlignment(box, Qt.AlignmentFlag.AlignTop)
+        return row
 
     def _show_key(self, part: TypedPart) -> None:
         settings = self.settings(part)
