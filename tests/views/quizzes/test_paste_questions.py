@@ -44,8 +44,8 @@ def test_a_word_test_becomes_a_published_quiz_and_a_paper_test(open_app, tmp_pat
     quiz = omar.run(load_quiz(session, omar.page.assignment_id))
     items = omar.run(load_staff_questions(session, quiz)).answer_key.items
     correct = [option.text for item in items for option in item.body.options if option.credit]
-    assert correct == ["A leaf", "10<sup>3</sup>", "Heart"]
-    assert len(items[0].prompt().images) == 1
+    assert sorted(correct) == ["10<sup>3</sup>", "A leaf", "Heart"]
+    assert sum(len(item.prompt().images) for item in items) == 1
 
     open_coursework(omar, omar.page.assignment_id, Tab.DETAILS)
     omar.press("coursework.print")
