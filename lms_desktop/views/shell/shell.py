@@ -463,8 +463,12 @@ class Shell(QWidget):
         self._route = route
 
     def _announce_page(self) -> None:
+        """Speak the loaded page's heading, unless that was already its name when it took the focus."""
+        if self.page is None:
+            return
+        earlier_name = self.page.accessibleName()
         self._update_title()
-        if self.page is not None and self.focusWidget() is self.page:
+        if self.focusWidget() is self.page and self.page.accessibleName() != earlier_name:
             announce(self.page, self.page.accessibleName())
 
     def _update_title(self) -> None:
