@@ -26,6 +26,7 @@ from PySide6.QtWidgets import (
     QGridLayout,
     QLabel,
     QLayout,
+    QLineEdit,
     QPlainTextEdit,
     QSplitter,
     QTabBar,
@@ -35,7 +36,6 @@ from PySide6.QtWidgets import (
 )
 
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.composition import LineEdit
 
 _COMPOSITE_WIDGETS = (QAbstractSpinBox, QComboBox)
 """Widgets that are a single tab stop, because their inner editor forwards the focus to them."""
@@ -230,17 +230,16 @@ def _static_text(widget: QWidget) -> str:
 
 
 def _field_value(widget: QWidget) -> str:
-    match widget:
-        case QAbstractButton() if widget.isCheckable():
-            return _("selected") if widget.isChecked() else _("not selected")
-        case QComboBox():
-            return widget.currentData(Qt.ItemDataRole.AccessibleTextRole) or widget.currentText()
-        case LineEdit():
-            return widget.displayText()
-        case QAbstractSpinBox():
-            return widget.text()
-        case QTextEdit() | QPlainTextEdit():
-            return widget.toPlainText()
+    if isinstance(widget, QAbstractButton) and widget.isCheckable():
+        return _("selected") if widget.isChecked() else _("not selected")
+    if isinstance(widget, QComboBox):
+        return widget.currentData(Qt.ItemDataRole.AccessibleTextRole) or widget.currentText()
+    if isinstance(widget, QLineEdit):
+        return widget.displayText()
+    if isinstance(widget, QAbstractSpinBox):
+        return widget.text()
+    if isinstance(widget, QTextEdit | QPlainTextEdit):
+        return widget.toPlainText()
     return ""
 
 
