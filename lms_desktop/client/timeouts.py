@@ -30,7 +30,7 @@ class ClientTimeouts:
     commit_s: float = 10.0
     first_sign_in_s: float = 30.0
     receipt_s: float = 10.0
-    tutor_silence_s: float = 180.0
+    tutor_silence_s: float = 310.0
     tutor_commit_s: float = 1.5
     piece_s: float = 90.0
 

@@ -36,6 +36,8 @@ MAX_FRAME_BYTES = 1 << 20
 MAX_VECTOR_HASHES = 32
 MAX_VECTOR_BATCH_BYTES = 512 << 10
 SAFETY_TIMEOUT_S = 90.0
+WRITING_GRACE_S = 170.0
+"""How long a language model may run past a question's deadline. An old CPU needs minutes for an answer."""
 REVIEW_QUESTIONS_PER_ANSWER = MAX_SOURCES // 2
 DRAFTS_PER_DOCUMENT = 8
 SAMPLE_COURSE = 0
@@ -143,7 +145,7 @@ class AuthorisedQuestion(TutorMessage):
         hints_only: Quote passages but generate no answer.
         confirmed: The student confirmed that a borderline question is about the course.
         closed: Documents that may be neither asked about nor used as sources.
-        deadline_ms: The time limit, relative to now.
+        deadline_ms: The time limit, relative to now. See also `WRITING_GRACE_S`.
         steps: How far to help a student who asks for a solution: 1 for a hint, 2 for a bigger hint, 3 for a
             worked example.
         solutions: Documents that count towards relevance but are never quoted.

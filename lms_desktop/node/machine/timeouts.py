@@ -171,9 +171,9 @@ class Timeouts:
     safety_request_timeout_s: float = 20.0
     """Timeout of a safety check on one tutor host, before the next is tried."""
     relay_deadline_s: float = 300.0
-    """Deadline of a question across all hosts. Must be longer than `answer_deadline_s`."""
+    """Deadline of a question across all hosts. Must exceed `answer_deadline_s` plus `WRITING_GRACE_S`."""
     answer_deadline_s: float = 120.0
-    """Deadline of a question on the host that answers it."""
+    """Deadline of a question on the host that answers it, unless the language model has started on it."""
     answer_abandoned_after_s: float = 30.0
     """A question is cancelled if nobody polls for its answer for this long."""
     rebalance_cooldown_s: float = 3.0

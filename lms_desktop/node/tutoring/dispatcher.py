@@ -22,6 +22,7 @@ from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser, TutorPer
 from lms_desktop.node.tutoring.streams import AnswerStream, StreamRegistry
 from lms_desktop.protocol.tutor import (
     SAMPLE_COURSE,
+    WRITING_GRACE_S,
     AnswerFailed,
     AnswerFinished,
     AnswerRestarted,
@@ -95,6 +96,14 @@ class OpenQuestion:
     def has_quotes(self) -> bool:
         """Whether the sources so far can serve as the answer."""
         return self.relevance is not None and bool(self.sources) and not self.needs_model
+
+    @property
+    def expires_at(self) -> float:
+        """When to give up, in monotonic seconds. A worker gets time to report its own timeout first."""
+        if not self.sent:
+            return self.deadline
+        is_writing = bool(self.sources) and self.position == 0
+        return self.deadline + DEADLINE_GRACE_S + (WRITING_GRACE_S if is_writing else 0)
 
     def record_progress(
         self, update: QuestionQueued | RelevanceChecked | SourcesRetrieved | TextDelta
@@ -348,7 +357,7 @@ class QuestionDispatcher:
         """Expire overdue and abandoned questions and old streams. Call this once a second."""
         now = time.monotonic()
         for question in list(self._questions.values()):
-            if now > question.deadline + (DEADLINE_GRACE_S if question.sent else 0):
+            if now > question.expires_at:
                 self._fail(
                     question,
                     "deadline",

@@ -15,6 +15,7 @@ from typing import Final
 
 from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
+    WRITING_GRACE_S,
     AnswerFailed,
     AnswerFinished,
     AuthorisedQuestion,
@@ -161,7 +162,7 @@ class AnswerGenerator:
         Args:
             request: The authorised question.
             grounding: Holds the retrieved passages, best first.
-            deadline: The time on `clock` after which the request fails.
+            deadline: The time on `clock` by which the model must start. It then has `WRITING_GRACE_S` more.
             plan: What to write.
         """
         if request.id in self._tasks:
@@ -232,6 +233,7 @@ class AnswerGenerator:
         try:
             async with asyncio.timeout(deadline - self._clock()):
                 await entry.admitted.wait()
+            async with asyncio.timeout(deadline + WRITING_GRACE_S - self._clock()):
                 for prompt in prompts:
                     with suppress(PromptTooLongError):
                         return await self._stream(entry.id, prompt, answer_filter)

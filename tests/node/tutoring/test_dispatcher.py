@@ -5,12 +5,14 @@ from collections.abc import Callable
 
 import pytest
 
+from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.tutoring.dispatcher import DEADLINE_GRACE_S
 from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
 from lms_desktop.protocol.tutor import (
     SAMPLE_COURSE,
+    WRITING_GRACE_S,
     AnswerFailed,
     AnswerFinished,
     AnswerRestarted,
@@ -200,8 +202,26 @@ def test_failed_generation_ends_with_the_quotes(
     assert answer.text == f"“{SOURCE.quote}” [1]"
 
 
-def test_quotes_outlive_a_hung_or_stopped_worker() -> None:
+def test_only_an_answer_that_is_being_written_outlives_the_deadline() -> None:
     harness = Harness(Timeouts(answer_deadline_s=-2 * DEADLINE_GRACE_S))
+    searching = harness.ask()
+    writing = harness.ask()
+    harness.quote(writing)
+    queued = harness.ask()
+    harness.quote(queued)
+    harness.dispatcher.on_update(QuestionUpdate(queued, QuestionQueued(1, 0)))
+    harness.dispatcher.tick()
+    assert harness.cancelled() == [searching, queued]
+
+
+def test_relay_and_app_wait_for_the_slowest_answer() -> None:
+    timeouts = Timeouts()
+    slowest_s = timeouts.answer_deadline_s + WRITING_GRACE_S + DEADLINE_GRACE_S
+    assert slowest_s < timeouts.relay_deadline_s < INTERACTIVE.tutor_silence_s
+
+
+def test_quotes_outlive_a_hung_or_stopped_worker() -> None:
+    harness = Harness(Timeouts(answer_deadline_s=-2 * DEADLINE_GRACE_S - WRITING_GRACE_S))
     hung = harness.ask()
     harness.quote(hung)
     harness.dispatcher.tick()

@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import (
+    WRITING_GRACE_S,
     AnswerFailed,
     AnswerFinished,
     QuestionUpdate,
@@ -35,6 +36,7 @@ from lms_desktop.tutor.llm.prompts import (
 )
 from lms_desktop.tutor.llm.scheduler import MAX_WAIT_S
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.tutor.llm.support import (
     ANSWER,
@@ -217,12 +219,20 @@ def test_duplicate_cancelled_and_rejected_requests_end_exactly_once(harness: Har
 
 def test_deadline_ends_running_and_queued_requests(harness: Harness) -> None:
     async def scenario() -> None:
-        harness.ask(1, 2, deadline_s=0.01)
+        harness.ask(1, 2, deadline_s=0.01 - WRITING_GRACE_S)
         await harness.respond()
         assert harness.backend.open_streams == 0
 
     asyncio.run(scenario())
-    assert harness.endings() == [(1, "deadline"), (2, "deadline")]
+    assert sorted(harness.endings()) == [(1, "deadline"), (2, "deadline")]
+
+
+@async_test
+async def test_answer_that_has_started_may_finish_after_the_deadline(harness: Harness) -> None:
+    harness.ask(1, 2, deadline_s=0.01)
+    await eventually(harness.endings)
+    await harness.respond(Chunk(ANSWER, is_stop=True))
+    assert harness.endings() == [(2, "deadline"), (1, "generative")]
 
 
 def test_only_a_student_who_chose_to_wait_joins_a_long_queue(harness: Harness) -> None:
