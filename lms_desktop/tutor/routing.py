@@ -150,9 +150,10 @@ class QuestionRouter:
             self.reranker is None or evidence.logit is None or evidence.is_certain(self.reranker.calibration)
         ):
             return ()
-        # Follow-ups use everyday words, as in "is that the one that looks like a banana".
+        # Follow-ups and informal questions use everyday words, as in "the lake that looks like a banana".
         is_follow_up = request.history and refers_back(request.text)
-        min_importance = TOPIC_IMPORTANCE if is_follow_up else KEY_WORD_IMPORTANCE
+        is_informal = evidence is not None and evidence.is_informal
+        min_importance = TOPIC_IMPORTANCE if is_follow_up or is_informal else KEY_WORD_IMPORTANCE
         return self._vocabulary(request).find_missing(request.text, self.classifier.encoder, min_importance)
 
     def _find_respelt_words(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> tuple[str, ...]:

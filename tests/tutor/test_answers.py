@@ -67,6 +67,13 @@ def test_absent_topic_in_another_language_needs_the_multilingual_reranker(trial:
     assert result.reason == ("on_topic" if reranker.find_reranker() is reranker.ENGLISH else "weak_match")
 
 
+def test_informal_question_gets_no_warning_from_the_multilingual_reranker(trial: Trial) -> None:
+    if reranker.find_reranker() is reranker.ENGLISH:
+        pytest.skip("The English reranker is not calibrated for informal questions")
+    result = trial.ask(TrialQuestion("we left the potato bits in salty water and now they're all bendy, why"))
+    assert (result.reason, result.missing_words) == ("on_topic", ())
+
+
 def test_subtitles_are_cited_by_time_without_unrelated_sources(trial: Trial) -> None:
     (quote,) = trial.ask(TrialQuestion("why do muscle cells have so many mitochondria")).quotes
     assert (quote.document, quote.time) == ("Lecture.srt", "12:01")

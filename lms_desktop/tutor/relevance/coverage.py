@@ -1,7 +1,7 @@
 """Decides from the reranker's best score whether the materials answer a question, in any language.
 
 A high score is reliable. A low one is not: "which bit of the cell is the boss" scores like an absent topic.
-So a low score adds a warning, and never hides the best passage.
+So a low score adds a warning only to a plain question, and never hides the best passage.
 """
 
 from msgspec.structs import replace
@@ -17,9 +17,9 @@ def check_coverage(
 ) -> RelevanceChecked:
     """Revise the relevance classifier's decision with the reranker's score for the retrieved passages.
 
-    A match is weak if its score is low, or if the course lacks a key word of the question. A follow-up such
-    as "but why" always scores low, so only its words count. A message that may be off topic stays borderline,
-    unless a passage matches it.
+    A match is weak if its score is low, or if the course lacks a key word of the question. An informal
+    question, or a follow-up such as "but why", scores low anyway, so only its words count. A message that may
+    be off topic stays borderline, unless a passage matches it.
     """
     on_topic = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
     weak_match = replace(on_topic, reason=RelevanceReason.WEAK_MATCH)
@@ -33,7 +33,8 @@ def check_coverage(
         return weak_match if has_missing_words else on_topic
     if evidence.is_literal:
         return weak_match
-    is_weak = has_missing_words or evidence.logit < calibration.unrelated
+    is_unrelated = evidence.logit < calibration.unrelated and not evidence.is_informal
+    is_weak = has_missing_words or is_unrelated
     return weak_match if is_weak and decision.verdict is AnswerStatus.ANSWERED else decision
 
 

@@ -33,12 +33,14 @@ class Evidence(NamedTuple):
 
     `is_literal` means that the first passage was chosen because it has every term of the question.
     `is_definition` means that the first passage is the declared definition that the question asks for.
+    `is_informal` means that the question's wording can explain a low score and words that the course lacks.
     """
 
     hits: list[Hit]
     logit: float | None = None
     is_literal: bool = False
     is_definition: bool = False
+    is_informal: bool = False
 
     def is_certain(self, calibration: Calibration) -> bool:
         """Return whether the passages answer the question beyond doubt."""
@@ -83,7 +85,22 @@ def find_evidence(
     literal = _literal_match(query, sentences) if best_logit <= reranker.calibration.answers else None
     if literal is not None:
         order = list(dict.fromkeys((literal, *order)))
-    return Evidence([hits[rank] for rank in order], best_logit, is_literal=literal is not None)
+    return Evidence(
+        [hits[rank] for rank in order],
+        best_logit,
+        is_literal=literal is not None,
+        is_informal=_is_informal(reranker, query),
+    )
+
+
+def _is_informal(reranker: Reranker, query: str) -> bool:
+    """Return whether a query is unlike the search queries that the reranker was trained on.
+
+    A plain question, such as "how is coal formed", states nothing, and scores low as its own answer. "My
+    plant is all droopy, why does it do that" scores high. The reranker looks for its details in a passage
+    too, so even the right passage scores low.
+    """
+    return float(reranker.score(query, [query])[0]) > reranker.calibration.informal
 
 
 def _respell(query: str, texts: Sequence[str]) -> str:

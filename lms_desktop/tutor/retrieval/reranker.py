@@ -36,17 +36,19 @@ class Calibration(NamedTuple):
         certain: A text that scores above this ends the search. It is the answer even if the course lacks a
             word of the question, or if the relevance classifier took the question for a follow-up.
         unrelated: A text that scores below this is about something else, unless the question is informal.
+        informal: A question that scores above this as its own answer is informal. Infinite if not calibrated.
         is_multilingual: False if the model reads only English, and scores all other text as unrelated.
     """
 
     answers: float
     certain: float
     unrelated: float
+    informal: float
     is_multilingual: bool
 
 
-MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -1.5, is_multilingual=True)
-MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, is_multilingual=False)
+MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -1.5, 1.0, is_multilingual=True)
+MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, np.inf, is_multilingual=False)
 
 
 class Reranker(Protocol):

@@ -224,7 +224,7 @@ def test_deadline_ends_running_and_queued_requests(harness: Harness) -> None:
         assert harness.backend.open_streams == 0
 
     asyncio.run(scenario())
-    assert sorted(harness.endings()) == [(1, "deadline"), (2, "deadline")]
+    assert harness.endings() == [(1, "deadline"), (2, "deadline")]
 
 
 @async_test
@@ -232,7 +232,7 @@ async def test_answer_that_has_started_may_finish_after_the_deadline(harness: Ha
     harness.ask(1, 2, deadline_s=0.01)
     await eventually(harness.endings)
     await harness.respond(Chunk(ANSWER, is_stop=True))
-    assert harness.endings() == [(2, "deadline"), (1, "generative")]
+    assert harness.endings() == [(1, "generative"), (2, "deadline")]
 
 
 def test_only_a_student_who_chose_to_wait_joins_a_long_queue(harness: Harness) -> None:

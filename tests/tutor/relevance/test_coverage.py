@@ -41,6 +41,15 @@ def test_high_score_answers_and_low_score_only_warns(
     assert revised == make_decision(after)
 
 
+@pytest.mark.parametrize(("has_missing_words", "after"), [(False, "on_topic"), (True, "weak_match")])
+def test_informal_question_is_judged_by_its_words_alone(has_missing_words: bool, after: str) -> None:
+    evidence = Evidence([], -9.0, is_informal=True)
+    revised = check_coverage(
+        make_decision("on_topic"), evidence, MMARCO_CALIBRATION, has_missing_words=has_missing_words
+    )
+    assert revised == make_decision(after)
+
+
 @pytest.mark.parametrize(("count", "reason"), [(1, "only_match"), (2, "unsure")])
 def test_borderline_question_gets_the_best_passage(count: int, reason: str) -> None:
     quotes = [QuotedPassage(1, page, "Rivers erode.", 500) for page in range(count)]
