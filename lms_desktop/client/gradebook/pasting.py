@@ -128,12 +128,19 @@ class GradePaste:
                     raise InvalidInputError(
                         message.format(text=text[:MAX_QUOTED_LENGTH], title=item.title), hint=hint
                     )
-        if len(filled) > 1 and is_numbering(sheet.values(filled[0])):
-            raise InvalidInputError(
-                _("The first column numbers the rows."), hint=_("Copy the names too, or only the grades.")
-            )
         if not sheet.has_headings and self._column + max(filled, default=0) >= len(self.book.columns):
             raise _does_not_fit()
+        if len(filled) < 2:
+            return
+        doubtful = [source for source in filled if source not in targets]
+        first = sheet.values(filled[0])
+        if is_numbering(first) or self._matcher.may_be_ids(first):
+            doubtful = filled
+        if doubtful:
+            raise InvalidInputError(
+                _("“{title}” may hold the students' numbers.").format(title=sheet.column_title(doubtful[0])),
+                hint=_("Copy the names too, or only the grades."),
+            )
 
     def _match_in_order(self, sheet: Sheet) -> list[StudentRow[GradebookLine]]:
         """A row that is blank or left out still stands for a student."""

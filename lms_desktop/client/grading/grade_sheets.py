@@ -5,18 +5,19 @@ one student. The columns that hold them are found by comparing their cells with 
 language. A column whose meaning is in doubt gets no role, and the user chooses one in the preview.
 """
 
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
-from itertools import combinations, takewhile
+from itertools import combinations, pairwise, takewhile
 from typing import Generic, Protocol, TypeVar
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.name_matching import NamedPerson, PersonMatcher
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.people.people import list_accounts
-from lms_desktop.client.people.roster.columns import NAME_FIELDS, RosterField, suggest_mapping
+from lms_desktop.client.people.roster.columns import NAME_FIELDS, ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.matching import identifier_hash
 from lms_desktop.client.people.roster.rows import strip_leading_zeros
 from lms_desktop.client.session import Session
@@ -36,6 +37,7 @@ MAX_NAME_COLUMNS = 4
 MIN_NUMBERED_ROWS = 5
 """Fewer consecutive numbers than this may well be grades."""
 _TITLES_SHOWN = 6
+_NUMERIC = re.compile(r"[-+]?\d[\d\s.,/%]*")
 _ID_FIELDS = (RosterField.USERNAME, RosterField.ID, RosterField.EMAIL)
 
 
@@ -92,10 +94,11 @@ def has_student_columns(sheet: Sheet) -> bool:
 
 
 def is_numbering(values: Sequence[str]) -> bool:
-    """Return whether a column counts 1, 2, 3 and so on."""
-    return len(values) >= MIN_NUMBERED_ROWS and all(
-        text == str(number) for number, text in enumerate(values, 1)
-    )
+    """Return whether a column counts up in ones, as any part of a numbered list does."""
+    digits = [text.removesuffix(".") for text in values]
+    if len(digits) < MIN_NUMBERED_ROWS or not all(re.fullmatch(r"\d{1,12}", text) for text in digits):
+        return False
+    return all(second == first + 1 for first, second in pairwise(map(int, digits)))
 
 
 def describe_reading(sheet: Sheet) -> Iterator[str]:
@@ -138,6 +141,7 @@ class GradeSheetMatcher(Generic[S]):
         self._people = PersonMatcher(students)
         self._ids = ids
         self._headings = {role: set(map(_fold_heading, titles)) for role, titles in headings.items()}
+        self._titles = headings
         self._in_order = in_order
         self._is_grade = cache(is_grade)
         self._by_name = cache(self._people.by_name)
@@ -147,6 +151,10 @@ class GradeSheetMatcher(Generic[S]):
     def _find_by_id(self, text: str) -> tuple[S, ...]:
         people = {row.student for row in self._people.by_username(text)}.union(self._ids.find(text))
         return tuple(self.students[person] for person in sorted(people) if person in self.students)
+
+    def may_be_ids(self, values: Sequence[str]) -> bool:
+        """Return whether there are several cells, and each is a different student's identifier."""
+        return 1 < len(values) == len(set(values)) and all(map(self._by_id, values))
 
     def with_headings(self, sheet: Sheet) -> Sheet:
         """Choose the heading rows. They come before the first student."""
@@ -186,7 +194,7 @@ class GradeSheetMatcher(Generic[S]):
             return sheet
         declared = suggest_mapping(sheet.headings)
         usernames = declared.get(RosterField.USERNAME, ())
-        names = self._find_names(sheet, usernames) or declared.get(RosterField.NAME, ())
+        names = _prefer_declared_names(sheet, self._find_names(sheet, usernames), declared)
         headed = [column for kind in _ID_FIELDS for column in declared.get(kind, ())]
         name_parts = [
             column
@@ -196,16 +204,15 @@ class GradeSheetMatcher(Generic[S]):
         identifiers = self._find_ids(sheet, headed, [*names, *name_parts]) or usernames
         identifying = {*names, *identifiers}
         others = self._find_names(sheet, identifying)
-        is_second_list = bool(names) and self._name_other_students(sheet, names, others)
-        if not is_second_list:
+        second_list = self._find_second_list(sheet, names, others)
+        if not second_list:
             identifying.update(others)
         if sheet.has_headings:
             grades = self._match_headings(sheet, identifying, headed)
         else:
             grades = self._match_positions(sheet, identifying)
-        if is_second_list:  # Each list's grades follow its names.
-            end = min((column for column in others if column > names[0]), default=len(sheet.headings))
-            grades = {role: columns for role, columns in grades.items() if names[0] < columns[0] < end}
+        if second_list:
+            grades = _grades_of_list(grades, names[0], second_list)
         return replace(sheet, roles={NAME_ROLE: names, ID_ROLE: identifiers, **grades})
 
     def _find_names(self, sheet: Sheet, excluded: Collection[int]) -> tuple[int, ...]:
@@ -233,12 +240,23 @@ class GradeSheetMatcher(Generic[S]):
             return ()  # These are usernames, and one of them is also a name.
         return best if count_names(best) else ()
 
-    def _name_other_students(self, sheet: Sheet, names: Sequence[int], others: Sequence[int]) -> bool:
-        """Return whether two groups of columns disagree, as they do in two lists side by side."""
-        return any(
+    def _find_second_list(self, sheet: Sheet, names: Sequence[int], others: Sequence[int]) -> Sequence[int]:
+        """Return the columns that name other people than `names` do, as in two lists side by side."""
+        if not names:
+            return ()
+        if any(
             self._by_name(join_cells(cells, others)) not in ((), self._by_name(join_cells(cells, names)))
             for _line, cells in sheet.included_rows
-        )
+        ):
+            return others
+        heading = sheet.headings[names[0]]
+        return [  # Adjacent columns share a merged heading, and are not another list.
+            column
+            for column, other in enumerate(sheet.headings)
+            if heading
+            and other == heading
+            and len(set(sheet.headings[min(column, names[0]) : max(column, names[0])])) > 1
+        ]
 
     def _is_plain_id(self, text: str) -> bool:
         """Return whether a cell is a student's identifier, and can be neither a grade nor a first name."""
@@ -276,14 +294,37 @@ class GradeSheetMatcher(Generic[S]):
                 for column, roles in named.items()
                 if len(roles) == 1 and counts[roles[0]] == 1
             }
-        graded = [
-            column
-            for column in named
-            if column > min(identifying, default=-1)
-            and column not in id_columns
-            and self._has_grades(sheet, column)
-        ]
-        return {self._in_order[0]: (graded[0],)} if len(graded) == 1 else {}
+        first = min(identifying, default=-1)
+        return self._match_only_column(
+            sheet, [column for column in named if column > first and column not in id_columns]
+        )
+
+    def _match_only_column(self, sheet: Sheet, columns: Sequence[int]) -> ColumnRoles:
+        """Give the selected role to the only column of numbers, although its heading is unknown.
+
+        Marks that are out of range or not yet filled in are rivals too. Otherwise the class positions
+        beside them would be the only valid grades.
+        """
+        graded = [column for column in columns if self._has_grades(sheet, column)]
+        if len(graded) != 1:
+            return {}
+        (chosen,) = graded
+        for column in columns:
+            values = sheet.values(column)
+            is_numeric = any(map(_NUMERIC.fullmatch, values)) and not is_numbering(values)
+            is_unfilled = column < chosen and sheet.headings[column] and not values
+            if column != chosen and (is_numeric or is_unfilled):
+                return {}
+        captions = [sheet.headings[chosen], *(cell for _line, cells in sheet.above for cell in cells)]
+        return {} if any(map(self._mentions_other_role, captions)) else {self._in_order[0]: (chosen,)}
+
+    def _mentions_other_role(self, text: str) -> bool:
+        return any(
+            re.search(rf"(?<!\w){re.escape(fold_text(title))}(?!\w)", fold_text(text))
+            for role, titles in self._titles.items()
+            for title in titles
+            if text and role != self._in_order[0]
+        )
 
     def _match_positions(self, sheet: Sheet, identifying: Collection[int]) -> ColumnRoles:
         first = max(identifying, default=-1) + 1
@@ -306,6 +347,12 @@ class GradeSheetMatcher(Generic[S]):
     def match_rows(self, sheet: Sheet) -> list[StudentRow[S]]:
         """Match each row below the headings. Rows that name the same student all get a problem."""
         rows = [self._match_row(sheet, line, cells) for line, cells in sheet.rows]
+        if end := self._find_next_table(sheet, rows):
+            problem = _("Row {line} starts another table. Select its headings under Spreadsheet.")
+            rows = [
+                replace(row, student=None, problem=problem.format(line=end)) if row.line >= end else row
+                for row in rows
+            ]
         counts = Counter(row.student.student for row in rows if row.student)
         problem = _("This student appears in more than one row.")
         return [
@@ -314,6 +361,29 @@ class GradeSheetMatcher(Generic[S]):
             else row
             for row in rows
         ]
+
+    def _find_next_table(self, sheet: Sheet, rows: Sequence[StudentRow[S]]) -> int | None:
+        """Return the first line below a student that has new headings, or the title of another item."""
+        roles = sheet.roles or {}
+        used = {column for columns in roles.values() for column in columns}
+        identifying = {*roles.get(NAME_ROLE, ()), *roles.get(ID_ROLE, ())}
+        first_student = next((row.line for row in rows if row.student), None)
+        if first_student is None:
+            return None
+        top = sheet.cells[: len(sheet.cells) - len(sheet.rows)]
+        known = {(column, _fold_heading(cell)) for _line, cells in top for column, cell in enumerate(cells)}
+        for row in rows:
+            if row.student or row.line < first_student:
+                continue
+            filled = {column: cell for column, cell in enumerate(row.cells) if cell}
+            new = {column for column, cell in filled.items() if (column, _fold_heading(cell)) not in known}
+            words = {column: filled[column] for column in new if not self._is_grade(filled[column])}
+            repeats_student_heading = identifying & (filled.keys() - new)
+            if (repeats_student_heading and used & words.keys()) or any(
+                map(self._roles_named, words.values())
+            ):
+                return row.line
+        return None
 
     def _match_row(self, sheet: Sheet, line: int, cells: Sequence[str]) -> StudentRow[S]:
         roles = sheet.roles or {}
@@ -351,6 +421,38 @@ class GradeSheetMatcher(Generic[S]):
                 row, problem=problem.format(usernames=", ".join(each.username for each in fitting))
             )
         return replace(row, student=fitting[0])
+
+
+def _prefer_declared_names(
+    sheet: Sheet, matching: tuple[int, ...], declared: ColumnMapping
+) -> tuple[int, ...]:
+    """Return the `matching` columns, unless the headings say that the students' names are elsewhere.
+
+    A column of fathers or lab partners can match more of the class than one of misspelt names does.
+    """
+    whole = declared.get(RosterField.NAME, ())
+    if not matching:
+        return whole
+    parts = declared.get(RosterField.FIRST_NAME, ())[:1] + declared.get(RosterField.LAST_NAME, ())[:1]
+    groups = [
+        group
+        for group in (whole, parts)
+        if not all(_NUMERIC.fullmatch(text) for column in group for text in sheet.values(column))
+    ]
+    if not groups or any(set(group) <= set(matching) for group in groups):
+        return matching
+    return tuple(sorted(groups[0]))
+
+
+def _grades_of_list(grades: ColumnRoles, names: int, other_names: Sequence[int]) -> ColumnRoles:
+    """Keep the grades that follow one list's column of names. Keep none if grades come before names."""
+    if any(columns[0] < min(names, *other_names) for columns in grades.values()):
+        return {}
+    return {
+        role: columns
+        for role, columns in grades.items()
+        if names < columns[0] and not any(names < other <= columns[0] for other in other_names)
+    }
 
 
 def _fold_heading(text: str) -> str:

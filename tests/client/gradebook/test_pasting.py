@@ -129,3 +129,59 @@ def test_a_heading_that_two_assignments_share_names_neither() -> None:
     book = replace(BOOK, columns=tuple(replace(item, title="Test") for item in COLUMNS))
     paste = GradePaste(book, "Name\tTest\nMia Larsen\t7", row=0, column=0, ids=IDS)
     assert paste.plan(paste.sheet).edits == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Roll|Oral\n4|7\n3|9",
+        "2|7\n1|9",
+        "3|7\n4|7\n5|7\n6|7\n7|7",
+        "01.|7\n02.|7\n03.|7\n04.|7\n05.|7",
+    ],
+)
+def test_row_order_does_not_overrule_numbers_that_may_identify_students(text: str) -> None:
+    assert saved(text) == ""
+    assert "Copy the names too" in plan(text).warning
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Name|Father|Oral\nZed Kaya|Yusuf Demir|7",
+        "Name|Oral|Marked by\nMya Larsen|7|Yusuf Demir",
+        "First name|Surname|Oral\nYusuf|Kaya|7",
+        "Name|Lab|Name|Test\nMia Larsen|7|Zed Kaya|9",
+        "Oral|Name|Test|Name\n7|Mia Larsen|9|Yusuf Demir",
+    ],
+)
+def test_a_student_who_is_mentioned_beside_a_grade_does_not_get_it(text: str) -> None:
+    assert saved(text) == ""
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Name|Essay (20)\nMia Larsen|7",
+        "Essay results\nName|Mark\nMia Larsen|7",
+        "Name|Mark|Position\nMia Larsen|77%|1",
+        "Name|Mark|Out of\nMia Larsen||10",
+    ],
+)
+def test_the_selected_assignment_does_not_take_a_column_that_may_be_something_else(text: str) -> None:
+    assert saved(text) == ""
+
+
+def test_words_around_the_only_column_of_grades_leave_no_doubt() -> None:
+    assert saved("Oral contest\nName|Class|Mark|Remarks\nMia Larsen|7A|7|") == "mia Oral 7"
+
+
+@pytest.mark.parametrize("headings", ["Name|Lab", "Essay\nName|Oral"])
+def test_a_second_table_is_not_read_with_the_first_ones_headings(headings: str) -> None:
+    text = f"Name|Oral\nMia Larsen|7\n{headings}\nYusuf Demir|8\nMia Larsen|9"
+    assert saved(text) == "mia Oral 7"
+    assert "Row 3 starts another table" in plan(text).edits[-1].error
+
+
+def test_repeated_headings_continue_a_table() -> None:
+    assert saved("Name|Oral\nMia Larsen|7\nNAME|ORAL\nYusuf Demir|8") == "mia Oral 7, yusuf Oral 8"
