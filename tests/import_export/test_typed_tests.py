@@ -104,6 +104,11 @@ def test_a_layout_gives_questions_and_keys_without_their_marks(layout: str) -> N
         ("Red|Green|Blue", "Answer: A) Red and C) Blue", ""),
         ("Red|Green|Blue", "Answer: A) Red\nB) Green is wrong", ""),
         ("Red|Green|Blue", "Answer: A or C", ""),
+        ("Red|Green|Blue", "Answer: A) Red, Blue", ""),
+        ("Red|Green|Blue", "Answer: A) is wrong, it is Blue", ""),
+        ("Red|Green|Blue", "Answer: [s]A[/s] B", ""),
+        ("[s][color]Red[/color][/s]|Green", "", ""),
+        ("**Red** ❌|Green", "", ""),
         ("Red|Green|Blue", "Answer: D", ""),
         ("Red|Green ✓|Blue", "Answer: A", ""),
         ("Red\t✓ B) Green", "", "B"),
@@ -158,6 +163,47 @@ def test_options_that_were_not_recognised_lose_their_mark() -> None:
     (part,) = questions("1. Which?\n**Red**, Green, Blue")
     assert part.text == "Which?\nRed, Green, Blue"
     assert "does not include the answer" in part.notes[0]
+
+
+@pytest.mark.parametrize("form", ["{} √", "{} ←", "{} (richtig)", "{} - correct", "*{}", "→ {}"])
+def test_an_unknown_mark_is_removed_but_is_no_key(form: str) -> None:
+    part = questions(marked(form))[0]
+    assert part.options == ("Carbon dioxide", "Neon")
+    assert part.settings.needs_key
+    assert form.format("").strip() in part.notes[0]
+
+
+@pytest.mark.parametrize("option", ["int *", "*int", "-5", "Both (a) and (b)", "Salt (aq)\nAnswer: a"])
+def test_what_belongs_to_an_option_is_not_a_mark(option: str) -> None:
+    part = questions(f"1. Which?\na) int\nb) {option}\n" * 2)[0]
+    assert item_plain_text(part.options[1]) == option.partition("\n")[0]
+    assert 1 not in part.settings.key
+
+
+@pytest.mark.parametrize("stem", ["Grass is", "Grass is ____"])
+def test_a_key_at_the_end_of_a_question_is_removed(stem: str) -> None:
+    (part,) = questions(f"1. {stem} Ans: B\na) Red\nb) Green")
+    assert (part.text, part.settings.key) == (stem, {1})
+
+
+@pytest.mark.parametrize(
+    ("text", "note"),
+    [
+        ("1. Which? (B)\na) Red\nb) Green", "does not include the answer"),
+        ("1. __B__ Which?\na) Red\nb) Green", "does not include the answer"),
+        ("1. The capital is Ans: Paris", "does not include the answer"),
+        ("1. Which?\na) Red\nb) Green √", "give away the answer"),
+        ("1. Which?\na) Red\nb) A tick ✓ shows it", "“shows it” was removed"),
+        ("1. Which?\na) Red\nb) Tan\nExplanation: No.\nc) Blue", "none is missing"),
+    ],
+)
+def test_a_possible_key_or_lost_text_is_pointed_out(text: str, note: str) -> None:
+    assert note in " ".join(questions(text)[0].notes)
+
+
+@pytest.mark.parametrize("label", ["2", "2 "])
+def test_a_number_without_its_full_stop_starts_the_next_question(label: str) -> None:
+    assert keys(f"1. Which?\na) Red\nb) Tan\n{label}Name a vitamin\nAnswer: B") == ["", ""]
 
 
 def test_an_initial_is_not_an_option() -> None:

@@ -30,7 +30,7 @@ from lms_desktop.import_export.questions.typed.keys import (
     has_stray_options,
     has_verdict,
 )
-from lms_desktop.import_export.questions.typed.labels import LETTER, LineKind, label_lines
+from lms_desktop.import_export.questions.typed.labels import INNER_ANSWER, LETTER, LineKind, label_lines
 from lms_desktop.import_export.questions.typed.lines import COLOURS, OBJECT, read_lines, to_html, to_markdown
 from lms_desktop.import_export.questions.typed.sources import TypedSource
 from lms_desktop.import_export.questions.typed.structure import (
@@ -42,6 +42,9 @@ from lms_desktop.import_export.questions.typed.structure import (
 
 MAX_TYPED_CHARS: Final = 2_000_000
 _MAX_SHORT_ANSWER_WORDS: Final = 3
+_FILLED_LETTER: Final = re.compile(
+    rf"(?i)^[(\[_]++ *({LETTER}) *[)\]_]|(?:\s[(\[]|__) *({LETTER}) *[)\]_]++\.?$"
+)
 _STORED_IMAGE: Final = re.compile(r"image:\w+|[0-9a-f]{16}\.\w+")
 
 PartKind = Literal["single_choice", "multiple_choice", "short_answer", "essay", "unused", "answer_list"]
@@ -198,7 +201,7 @@ def _question(question: QuestionSegment, keys: KeyFinder) -> TypedPart:
     )
     # Any key will do to find what else is wrong with the question.
     trial = part.convert(replace(part.settings, key=key.options or frozenset({0})))
-    return replace(part, notes=(*trial.notes, *_warnings(question)))
+    return replace(part, notes=(*trial.notes, *keys.notes(question), *_warnings(question)))
 
 
 def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:
@@ -208,17 +211,29 @@ def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:
         return PartSettings("essay")
     (line,) = key.lines
     answer = line.text.strip().removesuffix(".")
-    has_scripts = any(style.marks & {"sup", "sub"} for style in line.styles)
+    needs_formatting = any(style.marks & {"sup", "sub", "s"} for style in line.styles)
     # Brackets, slashes and commas may offer alternatives, and a letter names an option that was not found.
     is_literal = not re.search(rf"(?i)[{OBJECT}();]|^:|, |\D/| or |^{LETTER}$|^{LETTER}\. ", answer)
-    if is_literal and not has_scripts and len(answer.split()) <= _MAX_SHORT_ANSWER_WORDS:
+    if is_literal and not needs_formatting and len(answer.split()) <= _MAX_SHORT_ANSWER_WORDS:
         return PartSettings("short_answer", answer=answer)
     return PartSettings("essay")
 
 
+def _may_state_key(question: QuestionSegment) -> bool:
+    """Return whether the question's own text has a tick, an answer's label or a filled-in letter."""
+    text = " ".join(line.text for line in question.stem).strip()
+    letters = {"".join(groups).lower() for groups in _FILLED_LETTER.findall(text)}
+    has_letter = any(option.row.name.lower() in letters for option in question.options)
+    return has_letter or has_verdict(question.stem) or bool(INNER_ANSWER.search(text))
+
+
 def _warnings(question: QuestionSegment) -> Iterator[str]:
     letters = [option.row.ordinal for option in question.options if option.row.kind is LineKind.OPTION]
-    if letters != list(range(1, len(letters) + 1)):
+    has_later_option = any(
+        row.kind is LineKind.OPTION and row.ordinal == len(letters) + 1 and row.line in question.explanation
+        for row in question.rows
+    )
+    if letters != list(range(1, len(letters) + 1)) or (letters and has_later_option):
         yield _("The options are not lettered in order. Check that none is missing.")
     if sum(bool(option.more) for option in question.options) == 1:
         yield _("One option has extra lines. Check that they do not give away the answer.")
@@ -234,7 +249,7 @@ def _warnings(question: QuestionSegment) -> Iterator[str]:
     has_unclear_start = (
         question.number is None and len(question.stem) > 1 and not question.stem[0].follows_gap
     )
-    if has_verdict(question.stem) or has_unclear_start or has_unclear_end:
+    if _may_state_key(question) or has_unclear_start or has_unclear_end:
         yield _("Students will see all of this text. Check that it does not include the answer.")
     pictures = {style.src for row in question.rows for style in row.line.styles if style.kind == "image"}
     for url in sorted(pictures):

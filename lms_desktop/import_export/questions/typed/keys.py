@@ -22,6 +22,11 @@ from lms_desktop.import_export.questions.typed.structure import (
 
 _SYMBOL: Final = "symbol"
 _LAST_SYMBOL: Final = re.compile(r"(?<=[^\s*])(?: *\*+| +[/+#<=!@]+)\s*$")
+_SIGN: Final = rf"[^\w\s{OBJECT}.,;:?%'\"“”…(){{}}\[\]]"
+_AFFIX: Final = re.compile(
+    rf"^(?:\*(?=\w)|{_SIGN}{{1,3}} )| (?:{_SIGN}{{1,3}}|[(\[][^\W\d]{{3,20}}[)\]]|[-–—] [^\W\d]{{3,20}})$"
+)
+"""What could be a teacher's own mark: a sign before or after an option, or one word that is set off."""
 _STYLES: Final = {
     "b": N_("Bold type"),
     "u": N_("Underlining"),
@@ -75,6 +80,11 @@ class KeyFinder:
         ]
         self._previous = dict(zip(choices[1:], choices, strict=False))
         self._listed = dict(_listed_keys(segments))
+        keyless = [question for question in choices if not any(self._statements(question))]
+        self._affixes = {question: _lone_affixes(question) for question in keyless}
+        counts = Counter(affix for affixes in self._affixes.values() for affix in affixes)
+        # What one option of most questions has is a mark. Whether it means right or wrong is unknown.
+        self._unknown_marks = {affix for affix in counts if counts[affix] > max(len(choices) / 2, 1)}
 
     def key(self, question: QuestionSegment) -> StatedKey:
         statements = list(self._statements(question))
@@ -87,7 +97,25 @@ class KeyFinder:
         if len({key.options for key in statements}) > 1:
             origins = "; ".join(key.origin for key in statements)
             return StatedKey(origin=_("These disagree: {sources}").format(sources=origins))
+        is_crossed_out = any(_is_crossed_out(question.options[index]) for index in statements[0].options)
+        if is_crossed_out and not _are_ticks_content(question):
+            return StatedKey(origin=_("The option that is marked is also crossed out"))
         return statements[0]
+
+    def notes(self, question: QuestionSegment) -> Iterator[str]:
+        """Yield localised warnings about text that `option_texts` removes, and signs that it leaves."""
+        removal = _("“{text}” was removed from an option.")
+        for affix in self._affixes.get(question, ()):
+            if affix in self._unknown_marks:
+                yield removal.format(text=affix.strip())
+            elif not any(map(str.isalpha, affix)):
+                note = _("Only one option has “{text}”. Check that it does not give away the answer.")
+                yield note.format(text=affix.strip())
+        options = () if _are_ticks_content(question) else question.options
+        for text in (line.text.strip() for option in options for line in option.lines):
+            match = _VERDICT.search(text)
+            if match and match.start() and (rest := _VERDICT.sub("", text[match.end() :]).strip(" .")):
+                yield removal.format(text=rest.replace(OBJECT, "…")[:80])
 
     def _statements(self, question: QuestionSegment) -> Iterator[StatedKey]:
         for lines in question.answers:
@@ -117,8 +145,12 @@ class KeyFinder:
     def option_texts(self, question: QuestionSegment) -> tuple[str, ...]:
         """Return the options as Markdown, without anything that marks one of them, key or not."""
         options = [option.lines for option in question.options]
+        for affix, (index, unmarked) in self._affixes.get(question, {}).items():
+            if affix in self._unknown_marks:
+                options[index][0] = unmarked
         if not _are_ticks_content(question):
-            options = [list(map(self._unmarked, lines)) for lines in options]
+            has_symbol = _SYMBOL in self._styles and not _are_symbols_content(question.options)
+            options = [[_unmarked(line, has_symbol=has_symbol) for line in lines] for lines in options]
         removed = set(COLOURS)
         for style in ("b", "u", "s", "i"):
             shares = [_share(lines, style) for lines in options]
@@ -130,13 +162,38 @@ class KeyFinder:
                 removed.add(style)
         return tuple(to_markdown(lines, frozenset(removed)) for lines in options)
 
-    def _unmarked(self, line: TypedLine) -> TypedLine:
-        while match := _VERDICT.search(line.text):
-            # What follows a mark at the end is a comment on the key.
-            line = line.cut(0, match.start()) if line.text[: match.start()].strip() else line.cut(match.end())
-        if _SYMBOL in self._styles and (match := _LAST_SYMBOL.search(line.text)):
-            line = line.cut(0, match.start())
-        return line
+
+def _unmarked(line: TypedLine, *, has_symbol: bool) -> TypedLine:
+    while match := _VERDICT.search(line.text):
+        # What follows a mark at the end is a comment on the key.
+        line = line.cut(0, match.start()) if line.text[: match.start()].strip() else line.cut(match.end())
+    if has_symbol and (match := _LAST_SYMBOL.search(line.text)):
+        line = line.cut(0, match.start())
+    return line
+
+
+def _lone_affixes(question: QuestionSegment) -> dict[str, tuple[int, TypedLine]]:
+    """Map each `_AFFIX` that only one option has to that option's index and its first line without it."""
+    lines = [option.row.content for option in question.options]
+    texts = [line.text.strip() for line in lines]
+    affixes = {}
+    for index, line in enumerate(lines):
+        for match in _AFFIX.finditer(line.text.rstrip()):
+            rest = line.cut(0, match.start()) if match.start() else line.cut(match.end())
+            is_alone = sum(match[0].strip() in text for text in texts) == 1
+            if is_alone and rest.text.strip() not in texts and "code" not in line.styles[match.start()].marks:
+                affixes[match[0]] = (index, rest)
+    return affixes
+
+
+def _are_symbols_content(options: Sequence[TypedOption]) -> bool:
+    """Return whether options differ only in a last symbol, as "int" and "int *" do."""
+    texts = {option.row.content.text.strip() for option in options}
+    return len({_LAST_SYMBOL.sub("", text) for text in texts}) < len(texts)
+
+
+def _is_crossed_out(option: TypedOption) -> bool:
+    return _share(option.lines, "s") > 0.5 or bool(re.search(f"(?i){_CROSS}", option.row.line.text))
 
 
 def _are_ticks_content(question: QuestionSegment) -> bool:
@@ -178,6 +235,8 @@ def _share(lines: Sequence[TypedLine], style: str) -> float:
 
 def _marked(options: Sequence[TypedOption], style: str) -> frozenset[int]:
     """Return the options whose text or label stands out from the others by a style."""
+    if style == _SYMBOL and _are_symbols_content(options):
+        return frozenset()
     texts = [_share(option.lines, style) for option in options]
     labels = [_share([option.row.line.cut(0, option.row.end)], style) for option in options]
     marked: set[int] = set()
@@ -205,7 +264,7 @@ def _written_key(question: QuestionSegment, lines: Sequence[TypedLine], origin: 
     # Further lines may explain the wrong options, so they count only if they repeat an option exactly.
     exact = {_wording([option.row.line]) for option in question.options}
     is_clear = all(readings) and (len(lines) == 1 or all(_wording([line]) in exact for line in lines))
-    if question.options and not is_clear:
+    if question.options and (not is_clear or _share(lines, "s")):
         return StatedKey(origin=_("Unclear answer: {answer}").format(answer=quoted), lines=lines)
     return StatedKey(frozenset().union(*readings), origin.format(answer=quoted), lines)
 
@@ -234,7 +293,13 @@ def _read_answer(question: QuestionSegment, answer: str) -> frozenset[int]:
     # "A cell wall", "E. coli", "B-cells" and "2.5" name no option.
     is_set_off = match[2] not in (" ", "-", ".")
     is_label = match[1].isalpha() and (is_set_off or (match[2] == "." and bool(mentioned)))
-    is_alone = mentioned <= {index} and not _ANOTHER_NAME.search(rest.removeprefix(texts[index]))
+    comment = rest.removeprefix(texts[index])
+    mentioned |= {
+        other
+        for other, text in enumerate(texts)
+        if text and re.search(rf"(?i)(?<!\w){re.escape(text)}(?!\w)", comment)
+    }
+    is_alone = mentioned <= {index} and not _ANOTHER_NAME.search(comment)
     return frozenset({index} if is_label and is_alone else ())
 
 

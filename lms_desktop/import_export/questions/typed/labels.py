@@ -43,7 +43,7 @@ _ANSWER: Final = re.compile(
     rf"|\.\s|[\s.=]++(?=\(?{LETTER}(?:[.),]|$)))\s*",
     re.IGNORECASE,
 )
-_INNER_ANSWER: Final = re.compile(r"(?<=\s)[(\[]?(?:Correct [Aa]nswer|Answer|ANSWER|Ans|ANS)\.? ?:\s*\S")
+INNER_ANSWER: Final = re.compile(r"(?<=\s)[(\[]?(?:Correct [Aa]nswer|Answer|ANSWER|Ans|ANS)\.? ?:\s*\S")
 _LIST_HEADING: Final = re.compile(
     rf"{_DECORATION}(?:(?:\w+ )?answer (?:keys?|sheet)(?: [^:\d]{{1,40}})?|keys?|mark(?:ing)? scheme"
     r"|(?:correct )?answers(?: (?:and|&|with) \w+)?|solutions|corrigé|réponses|respuestas|respostas|gabarito"
@@ -126,6 +126,7 @@ def label_lines(lines: Sequence[TypedLine]) -> list[LabelledLine]:
     whole = [row for line in lines for row in _split_number(label_line(line))]
     _label_bare_letters(whole)
     _label_bare_numbers(whole)
+    _label_next_numbers(whole)
     labelled: list[LabelledLine] = []
     starts: list[int] = []
     for index, row in enumerate(whole):
@@ -169,6 +170,22 @@ def _label_bare_numbers(rows: list[LabelledLine]) -> None:
             rows[second] = candidates[second]
 
 
+def _label_next_numbers(rows: list[LabelledLine]) -> None:
+    """Label a sentence below the options that starts with the next number, but lacks the punctuation."""
+    last = None
+    for index, row in enumerate(rows):
+        if row.kind is LineKind.NUMBER:
+            last = row
+        elif (
+            last and row.kind is LineKind.TEXT and rows[index - 1].kind in (LineKind.OPTION, LineKind.ANSWER)
+        ):
+            match = re.match(rf"\s*+({last.ordinal + 1}) *(?=([^\W\d]{{2}}))", row.line.text)
+            if match and match[2].istitle() and rows[index - 1].content.text:
+                last = rows[index] = LabelledLine(
+                    row.line, LineKind.NUMBER, match.end(), match[1], last.style
+                )
+
+
 def _split_number(row: LabelledLine) -> list[LabelledLine]:
     """Separate a heading such as "Question 2:" from the end of an option, as in text from a PDF."""
     match = _LAST_NUMBER.search(row.line.text, row.end) if row.kind is LineKind.OPTION else None
@@ -178,10 +195,11 @@ def _split_number(row: LabelledLine) -> list[LabelledLine]:
 
 
 def _split_answer(row: LabelledLine) -> Iterator[LabelledLine]:
-    match = _INNER_ANSWER.search(row.line.text, row.end + 1) if row.name else None
+    match = INNER_ANSWER.search(row.line.text, row.end + 1) if row.name else None
     before = row.line.text[: match.start()] if match else ""
     is_in_sentence = re.search(r"\w $", before) and not _INNER_OPTION.search(f" {before}")
-    if match is None or is_in_sentence:  # as in "Choose the Correct Answer: ..."
+    is_last_letter = match and re.fullmatch(rf"(?i)\(?{LETTER}[.)\]]*", row.line.text[match.end() - 1 :])
+    if match is None or (is_in_sentence and not is_last_letter):  # as in "Choose the Correct Answer: ..."
         yield row
         return
     is_bracketed = match[0][0] + row.line.text[-1] in ("()", "[]")
