@@ -10,11 +10,13 @@ from PySide6.QtWidgets import QLabel
 
 from lms_desktop.assessment.items import BODY_TYPES, item_image
 from lms_desktop.assessment.prompts import Response, ResponseFile
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit, RowsEditor
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
+from lms_desktop.views.quizzes.items.types.choice import OptionRows
 from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.widgets.reading_order import tab_order
 from tests.support.quiz_items import ITEMS
@@ -142,3 +144,26 @@ def test_enter_adds_no_row_to_a_published_question(qtbot) -> None:
     _pair, cells = rows[-1]
     qtbot.keyClick(cells["answer"], Qt.Key.Key_Return)
     assert len(rows) == count
+
+
+def option_rows(qtbot, *options: WeightedAnswer) -> RowsEditor:
+    rows = OptionRows("editor", lambda flags: [FULL_CREDIT * flag for flag in flags])
+    qtbot.addWidget(rows)
+    rows.set_value(options)
+    return rows
+
+
+def test_enter_skips_to_the_next_text_and_adds_one_empty_row(qtbot) -> None:
+    rows = option_rows(qtbot, WeightedAnswer("Ice", FULL_CREDIT), WeightedAnswer("Sand", 0))
+    rows.show_advanced(False)
+    for current, following in ((0, 1), (1, 2), (2, 2)):
+        qtbot.keyClick(rows.rows[current][1]["text"], Qt.Key.Key_Return)
+        assert rows.focusWidget() is rows.rows[following][1]["text"]
+    assert [cells["credit"].isHidden() for _option, cells in rows.rows] == [True] * 3
+
+
+def test_partial_credit_and_feedback_are_not_concealed(qtbot) -> None:
+    key = WeightedAnswer("Ice", FULL_CREDIT)
+    assert not option_rows(qtbot, key, WeightedAnswer("Snow", 0)).uses_advanced
+    assert option_rows(qtbot, key, WeightedAnswer("Snow", FULL_CREDIT // 2)).uses_advanced
+    assert option_rows(qtbot, key, WeightedAnswer("Snow", 0, "Nearly.")).uses_advanced
