@@ -31,7 +31,8 @@ def practice(folder: Path, slots: str) -> CourseModel:
 
     def question(key: int, kind: str = "shortanswer", text: str = "") -> str:
         fields = tags(name=f"Q{key}", questiontext=text or f"Q{key}?", qtype=kind, defaultmark=1)
-        return f'<question id="{key}">{fields}{answers}</question>'
+        tag = f'<tags><tag id="{key}">{tags(name=key + 1)}</tag></tags>'
+        return f'<question id="{key}">{fields}{answers}{tag}</question>'
 
     categories = "".join(
         f'<question_category id="{key}">{tags(name=key, parent=parent)}'
@@ -119,3 +120,12 @@ def test_unsupported_questions_of_a_pool_are_counted(tmp_path: Path) -> None:
 def test_an_old_random_question_decides_on_subcategories(tmp_path: Path, key: int, expected: str) -> None:
     slot = f"<question_instance>{tags(questionid=key, maxmark=1)}</question_instance>"
     assert pool(practice(tmp_path, f"<question_instances>{slot}</question_instances>")) == expected.split()
+
+
+def test_a_tag_whose_name_is_a_number_is_not_the_tag_with_that_id(tmp_path: Path) -> None:
+    assert pool(practice(tmp_path, quiz_slots(draw(qtagids={"values": [2]})))) == ["Q2"]
+
+
+def test_an_old_draw_finds_its_tags_by_name(tmp_path: Path) -> None:
+    condition = json.dumps({"questioncategoryid": 1, "tags": ["1,2"]})
+    assert pool(practice(tmp_path, quiz_slots(condition))) == ["Q1"]

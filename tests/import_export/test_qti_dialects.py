@@ -113,6 +113,15 @@ def test_a_single_blank_stays_in_its_sentence(wrapper: str) -> None:
     assert imported(qti12(shown, rule(equals("heart")))).text == "The [[blank 1]] pumps blood."
 
 
+def test_a_blank_stays_between_the_texts_of_its_own_input() -> None:
+    shown = f'<response_str ident="R">{material("The")}<render_fib/>{material("pumps.")}</response_str>'
+    assert imported(qti12(shown, rule(equals("heart")))).text == "The [[blank 1]] pumps."
+
+
+def test_a_blank_that_is_graded_by_hand_stays_in_its_sentence() -> None:
+    assert imported(qti12(material("The") + blank() + material("pumps."))).text == "The _____ pumps."
+
+
 def test_canvas_points_vary_by_answer() -> None:
     rules = rule(equals("Heart"), 4) + rule(equals("Artery"), 1)
     shown = choices("Single", "Heart", "Artery", "Liver")

@@ -41,7 +41,8 @@ class _Filter(NamedTuple):
 class _Draw(NamedTuple):
     category_id: str
     includes_subcategories: bool
-    tags: _Filter
+    tag_names: _Filter = _Filter()
+    tag_ids: _Filter = _Filter()
     types: _Filter = _Filter()
     unsupported_filters: frozenset[str] = frozenset()
 
@@ -49,7 +50,8 @@ class _Draw(NamedTuple):
         category_ids = question.category_ids if self.includes_subcategories else question.category_ids[:1]
         return (
             self.category_id in category_ids
-            and self.tags.accepts(question.tags)
+            and self.tag_names.accepts(question.tag_names)
+            and self.tag_ids.accepts(question.tag_ids)
             and self.types.accepts(frozenset({question.question_type}))
         )
 
@@ -110,9 +112,9 @@ def _read_draw(condition: dict[str, Any]) -> _Draw:
     return _Draw(
         str(category["values"][0]),
         (category.get("filteroptions") or {}).get("includesubcategories") in (True, "1"),
-        _read_filter(filters.get("qtagids") or {}, _Join.ALL),
-        _read_filter(filters.get("qtype") or {}, _Join.ANY),
-        unsupported,
+        tag_ids=_read_filter(filters.get("qtagids") or {}, _Join.ALL),
+        types=_read_filter(filters.get("qtype") or {}, _Join.ANY),
+        unsupported_filters=unsupported,
     )
 
 

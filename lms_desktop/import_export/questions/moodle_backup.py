@@ -47,11 +47,11 @@ class DrawCandidate(NamedTuple):
 
     Attributes:
         category_ids: Its category, and then that category's ancestors.
-        tags: Both the IDs and the names of its tags.
     """
 
     category_ids: tuple[str, ...]
-    tags: frozenset[str]
+    tag_ids: frozenset[str]
+    tag_names: frozenset[str]
     question_type: str
 
 
@@ -115,9 +115,12 @@ def read_backup_questions(
                 name = child_text(question, "name", question.get("title") or ids[-1])
                 result = convert_item(name, partial(_read, question, sources, bank.categories[key]), find)
                 if not all(version.xpath("hidden = 1 or ../../status != 'ready'") for version in versions):
-                    tags = frozenset(map(str, question.xpath("tags/tag/@id | tags/tag/name/text()")))
-                    candidate = DrawCandidate(category_ids, tags, child_text(question, "qtype"))
-                    bank.candidates[len(bank.questions)] = candidate
+                    bank.candidates[len(bank.questions)] = DrawCandidate(
+                        category_ids,
+                        frozenset(map(str, question.xpath("tags/tag/@id"))),
+                        frozenset(map(str, question.xpath("tags/tag/name/text()"))),
+                        child_text(question, "qtype"),
+                    )
                 bank.questions.append(result._replace(ids=tuple(ids)))
     return bank
 

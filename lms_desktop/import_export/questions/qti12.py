@@ -143,7 +143,8 @@ class _Qti12Parser:
             raise unsupported(self._type)
         elif (body := self._unscored_body()) is not None:
             feedback = "\n\n".join(dict.fromkeys(filter(None, self._feedback.values())))
-            result = QuizItem(texts.convert(_html(item.find("presentation"))), body, feedback=feedback)
+            gaps = {element: _with_gap(element, "_____") for element in filter(_is_within_text, self._inputs)}
+            result = QuizItem(texts.convert(_html(item.find("presentation"), gaps)), body, feedback=feedback)
             best = exact_number(self._variable.get("maxvalue", "1"))
         else:
             if self._type == "matching_question":  # Canvas exports the unused rows of its form
@@ -332,7 +333,7 @@ class _Qti12Parser:
                 html = html.replace(name, marker, 1) if name else f"{html}<p>{_html(element)} {marker}</p>"
         elif len(markers) > 1 or any(map(_is_within_text, markers)):
             html = _html(
-                presentation, {element: f" {_html(element)} {marker} " for element, marker in markers.items()}
+                presentation, {element: _with_gap(element, marker) for element, marker in markers.items()}
             )
         else:
             html = _html(presentation)
@@ -446,9 +447,19 @@ class _Qti12Parser:
         return self._parts.get(test.get("respident") if len(self._parts) > 1 else next(iter(self._parts)))
 
 
+def _with_gap(element: Element, marker: str) -> str:
+    """Return the HTML of an input's own text, with `marker` where students answer."""
+    field = element.find("render_fib")
+    if field is None:
+        return f" {_html(element)} {marker} "
+    gap = f"{_html(field)} {marker} "
+    return f" {_html(element, {field: gap})}"
+
+
 def _is_within_text(element: Element) -> bool:
     """Return whether an input is a blank after which the question's text goes on."""
     following = element.xpath("ancestor-or-self::*[ancestor::presentation]/following-sibling::*//mattext")
+    following += element.xpath("render_fib/following-sibling::*//mattext")
     is_blank = element.tag != "response_lid" and element.get("rcardinality") != "Multiple"
     return is_blank and any(text.xpath("normalize-space()") for text in following)
 
