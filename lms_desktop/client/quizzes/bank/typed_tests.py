@@ -1,7 +1,8 @@
 """Reads a typed test off the event loop, and adds its questions to the bank."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -88,11 +89,23 @@ async def add_parts(
         item = replace(converted.item, category=normalise_category(category))
         items.append(await embed_images(bank.session, item))
     await bank.load()
-    existing = bank.items
-    ids = await asyncio.to_thread(lambda: {content_key(item): key for key, item in existing.items()})
-    new = {content_key(item): item for item in items if content_key(item) not in ids}
+    existing = dict(bank.items)
+    existing_keys = await asyncio.to_thread(_number_copies, existing.values())
+    ids = dict(zip(existing_keys, existing, strict=True))
+    keys = await asyncio.to_thread(_number_copies, items)
+    new = {key: item for key, item in zip(keys, items, strict=True) if key not in ids}
     result = None
     if new:
         added, result = await bank.add(list(new.values()))
         ids.update(zip(new, added, strict=True))
-    return [ids[content_key(item)] for item in items], result
+    return [ids[key] for key in keys], result
+
+
+def _number_copies(items: Iterable[QuizItem]) -> list[tuple[bytes, int]]:
+    """Return each question's content key and which copy it is, because a test may ask "Why?" twice."""
+    copies: Counter[bytes] = Counter()
+    keys = []
+    for key in map(content_key, items):
+        copies[key] += 1
+        keys.append((key, copies[key]))
+    return keys

@@ -217,7 +217,6 @@ class PasteQuestionsDialog(Dialog):
         finally:
             if isValid(self):
                 self.tabs.setEnabled(True)
-        ids = list(dict.fromkeys(ids))
         if result is None:
             self.messages.info(_("These questions are already in the bank."))
         else:

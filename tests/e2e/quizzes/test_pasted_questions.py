@@ -1,0 +1,17 @@
+"""Adding a typed test to the question bank."""
+
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.typed_tests import add_parts
+from lms_desktop.import_export.questions.typed.items import read_typed_test
+from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
+
+
+@async_test
+async def test_a_question_that_a_test_asks_twice_is_kept_twice(classroom: Classroom) -> None:
+    bank = ItemBank(classroom.instructor, classroom.course)
+    text = "1. Does ice float?\n2. Why?\n3. Does iron float?\n4. Why?"
+    parts = [(part, part.settings) for part in read_typed_test(text)]
+    ids, _result = await add_parts(bank, parts, category="")
+    assert len(set(ids)) == 4
+    assert await add_parts(bank, parts, category="") == (ids, None)
