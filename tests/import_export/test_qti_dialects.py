@@ -83,6 +83,14 @@ def test_brightspace_layout_is_not_an_input() -> None:
     assert shares(result, "0", "1") == [0, 1]
 
 
+@pytest.mark.parametrize("points", [50, 100])
+def test_unequal_points_in_a_canvas_short_answer_are_reported(points: int) -> None:
+    rules = rule(equals("heart")) + rule(equals("pump"), points)
+    result = qti12(material("Which?") + blank(), rules, question_type="short_answer_question")
+    assert shares(result, "heart", "pump") == [1, 1]
+    assert any("different points" in note for note in result.notes) == (points != 100)
+
+
 def test_brightspace_blanks_each_count_once() -> None:
     keys = [("heart", "A_ANS"), ("Heart", "A_ANS"), ("blood", "B_ANS")]
     rules = "".join(rule(equals(*key), 50) for key in keys)

@@ -105,6 +105,8 @@ def test_a_layout_gives_questions_and_keys_without_their_marks(layout: str) -> N
         ("Red|Green|Blue", "Answer: A) Red\nB) Green is wrong", ""),
         ("Red|Green|Blue", "Answer: A or C", ""),
         ("Red|Green|Blue", "Answer: A) Red, Blue", ""),
+        ("Name the metal|Name the gas", "Answer: A) iron", ""),
+        ("Carbon dioxide|Neon", "Answer: A) Carbon dioxid", "A"),
         ("Red|Green|Blue", "Answer: A) is wrong, it is Blue", ""),
         ("Red|Green|Blue", "Answer: [s]A[/s] B", ""),
         ("[s][color]Red[/color][/s]|Green", "", ""),

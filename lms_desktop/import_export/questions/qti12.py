@@ -152,6 +152,7 @@ class _Qti12Parser:
             self._parts = {element.get("ident"): self._interaction(element) for element in self._inputs}
             result, best = derive_item(self._text(), list(self._parts.values()), self._process, texts)
             note_lost_feedback(result, self._feedback.values(), texts)
+            self._note_unequal_points()
         declared = (
             item.xpath("string(../selection_ordering//points_per_item)").strip(),
             *(qti_metadata(item, name) for name in ("points_possible", "cc_weighting", "qmd_weighting")),
@@ -169,6 +170,14 @@ class _Qti12Parser:
             name="" if name == "Question" else name,
             category=_category(item),
         )
+
+    def _note_unequal_points(self) -> None:
+        """Report that `_canvas_share` ignores the points of each typed answer, if they differ."""
+        if self._type not in ("short_answer_question", "numerical_question"):
+            return
+        awards = {self._apply(condition, Fraction(0)) for condition in self._conditions}
+        if sum(award > 0 for award in awards) > 1:
+            self._texts.notes.append(_("The answers had different points. Each now earns full credit."))
 
     def _categorisation(self) -> QuizItem:
         """Read a Canvas categorisation question.

@@ -7,6 +7,7 @@ statement about it has exactly one reading, and all of them agree.
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from difflib import get_close_matches
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_, _
@@ -300,7 +301,10 @@ def _read_answer(question: QuestionSegment, answer: str) -> frozenset[int]:
         if text and re.search(rf"(?i)(?<!\w){re.escape(text)}(?!\w)", comment)
     }
     is_alone = mentioned <= {index} and not _ANOTHER_NAME.search(comment)
-    return frozenset({index} if is_label and is_alone else ())
+    # A dash introduces a reason. Other new text, as in "a) iron", may answer one part of an open question.
+    is_reason = match[2].endswith(("-", "–", "—"))
+    is_same = index in mentioned or bool(get_close_matches(rest.lower(), [texts[index].lower()]))
+    return frozenset({index} if is_label and is_alone and (is_reason or is_same) else ())
 
 
 def _equal_texts(texts: Sequence[str], answer: str) -> frozenset[int]:
