@@ -11,6 +11,7 @@ from lms_desktop.client.files.annotated_pdf import export_annotated_pdf
 from lms_desktop.client.submissions.typed_answers import check_answer
 from lms_desktop.documents.preview.content import PlainText
 from lms_desktop.documents.preview.decoders import decode_content
+from lms_desktop.documents.preview.messages import PreviewError
 from lms_desktop.text.prose import as_prose
 from lms_desktop.web.direction import with_directions
 from lms_desktop.web.screens.files import render_answer
@@ -84,3 +85,16 @@ def test_paragraph_of_20_000_words_is_accepted_and_keeps_its_offsets() -> None:
 )
 def test_other_text_is_shown_as_lines(name: str, unit: str, count: int) -> None:
     assert as_prose(name, unit * count) is None
+
+
+def test_answer_with_pasted_control_characters_can_be_read_and_exported() -> None:
+    data = b"evapo\x02ration"
+    assert decode_content("answer.txt", data).text == "evapo\ufffdration"
+    pdf = asyncio.run(export_annotated_pdf("answer.txt", data, []))
+    assert "ration" in pypdfium2.PdfDocument(pdf)[0].get_textpage().get_text_bounded()
+
+
+@pytest.mark.parametrize(("name", "data"), [("output.txt", b"a\x02"), ("answer.txt", b"\x89PNG\x02")])
+def test_other_files_with_control_characters_are_binary(name: str, data: bytes) -> None:
+    with pytest.raises(PreviewError):
+        decode_content(name, data)

@@ -44,7 +44,7 @@ from lms_desktop.documents.preview.messages import (
 )
 from lms_desktop.documents.preview.sanitizer import render_html, render_markdown
 from lms_desktop.documents.preview.svg import rasterize_svg
-from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.documents.text.encoding import decode_file
 from lms_desktop.documents.text.markup import hidden_cell_parts
 from lms_desktop.file_types import LEXERS, FileType, file_extension, file_type
 from lms_desktop.text.csv_table import csv_reader
@@ -88,8 +88,8 @@ def decode_content(name: str, data: bytes) -> PreviewContent:
     if not data:
         raise PreviewError("empty")
     is_truncated = len(data) > MAX_INPUT_BYTES
-    text = decode_text(
-        data[: data.rfind(b"\n", 0, MAX_INPUT_BYTES) + 1 or MAX_INPUT_BYTES] if is_truncated else data
+    text = decode_file(
+        name, data[: data.rfind(b"\n", 0, MAX_INPUT_BYTES) + 1 or MAX_INPUT_BYTES] if is_truncated else data
     )
     if text is None:
         raise PreviewError("other")

@@ -1,9 +1,21 @@
 """Character encoding detection for text files."""
 
+import contextlib
 import re
 from typing import Final
 
+from lms_desktop.text.prose import ANSWER_FILE_NAME
+
 _BINARY: Final = re.compile(rb"[\0-\x06\x0e-\x1a]")
+
+
+def decode_file(name: str, data: bytes) -> str | None:
+    """Like `decode_text`, but control characters that were pasted into a typed answer become U+FFFD."""
+    if name == ANSWER_FILE_NAME:
+        with contextlib.suppress(UnicodeDecodeError):  # Typed answers are always UTF-8.
+            data.decode()
+            data = _BINARY.sub("\ufffd".encode(), data)
+    return decode_text(data)
 
 
 def decode_text(data: bytes) -> str | None:

@@ -31,7 +31,7 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.transfers import TransferMeter
-from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.documents.text.encoding import decode_file, decode_text
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.text.markdown import IMAGE_URL
@@ -335,7 +335,7 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
             "marks": [(mark.page, draw_annotation(number, mark)) for number, mark in marks],
         }
         return h("div.pages", file=source)
-    if (text := decode_text(data)) is None:
+    if (text := decode_file(file.name, data)) is None:
         return banner(unavailable)
     if isinstance(reader.remote, MarkdownPageFiles):
         return card("", rich_text.render_content(text))
