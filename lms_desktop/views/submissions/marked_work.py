@@ -4,6 +4,7 @@ from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.errors import UserFacingError
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
@@ -11,6 +12,7 @@ from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser
 from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.viewer.photo_pages import following_photos
 from lms_desktop.views.widgets.common import Card, add_to_layout, label
 
 VIEWER_HEIGHT = 460  # pixels
@@ -50,7 +52,7 @@ class MarkedWorkCard(Card):
         session = self._page.session
         is_new = version.submission != self._shown_submission
         if is_new:
-            self._shown_submission = 0
+            self._forget_version()
             self.file.close_file(_("Loading ..."))
         released = await load_released_annotations(
             session, course=version.course, assignment=version.assignment
@@ -63,7 +65,12 @@ class MarkedWorkCard(Card):
         self._stored = await open_own_submission(session, version=version)
         self._chooser.show_files(self._stored.files)
         first = self._chooser.currentData()
-        if first.size > MAX_AUTOMATIC_BYTES:
+        photos = (
+            following_photos(self._stored.files, first.name)
+            if file_type(first.name) is FileType.IMAGE
+            else []
+        )
+        if sum(file.size for file in (first, *photos)) > MAX_AUTOMATIC_BYTES:
             self.file.close_file(_("This file is large"), _("Open it from your submission history."))
         else:
             await self._show(first)
@@ -72,6 +79,13 @@ class MarkedWorkCard(Card):
     async def _show(self, file: FileEntry) -> None:
         if self._stored is not None:
             await self.file.show_stored(self._stored, file)
+
+    def _forget_version(self) -> None:
+        """Drop the files, so that they cannot be opened under the marks of another version."""
+        self._shown_submission = 0
+        self._stored = None
+        self._chooser.show_files(())
+        self._page.tasks.cancel_key("open")
 
     def _show_error(self, error: Exception) -> bool:
         if not isinstance(error, UserFacingError):

@@ -26,6 +26,14 @@ class Photo(NamedTuple):
     first_page: int
 
 
+def following_photos(files: Sequence[FileEntry], name: str) -> list[FileEntry]:
+    """Return the images that follow the file `name` in its folder."""
+    folder = posixpath.dirname(name)
+    _first, *later = dropwhile(lambda file: file.name != name, files)
+    images = [file for file in later if file_type(file.name) is FileType.IMAGE]
+    return [file for file in images if posixpath.dirname(file.name) == folder]
+
+
 class PhotoPages:
     """Appends photos to a viewer as they download, so that the first can be read meanwhile.
 
@@ -54,10 +62,8 @@ class PhotoPages:
 
     def start(self, stored: StoredFiles, name: str, data: bytes) -> None:
         """Continue the open image, `name`, with the images that follow it in its folder."""
-        folder = posixpath.dirname(name)
-        first, *later = dropwhile(lambda file: file.name != name, stored.files)
-        images = [file for file in later if file_type(file.name) is FileType.IMAGE]
-        following = [file for file in images if posixpath.dirname(file.name) == folder]
+        first = next(file for file in stored.files if file.name == name)
+        following = following_photos(stored.files, name)
         if following:
             self.shown = {name: Photo(first, data, 0)}
             self._pending = {file.name: asyncio.Event() for file in following}

@@ -54,8 +54,7 @@ class TaskScope:
             The task. Its result is None if the coroutine failed.
         """
         if key:
-            for task in [task for task, other in self._running.items() if other == key]:
-                task.cancel()
+            self.cancel_key(key)
         task = asyncio.get_event_loop().create_task(self._guard(coroutine, key, busy, on_error))
         self._running[task] = key
         task.add_done_callback(lambda done: self._on_done(done, coroutine))
@@ -117,6 +116,11 @@ class TaskScope:
         """Wait until no task with one of these keys is running."""
         while tasks := [task for task, key in self._running.items() if key in keys]:
             await asyncio.wait(tasks)
+
+    def cancel_key(self, key: str) -> None:
+        """Cancel the task that was started with this key, if it is running."""
+        for task in [task for task, other in self._running.items() if other == key]:
+            task.cancel()
 
     def cancel(self) -> None:
         """Cancel all tasks and dismiss their error toasts."""
