@@ -34,7 +34,8 @@ class AnnotatedView(QWidget):
         open_file: Shows the submission's file with the given name. It is not needed for a scanned script,
             which is a single file.
         editable: Whether the comment card can be edited. `AnnotationEditor` applies the edits.
-        list_below: Put the list below the file instead of beside it, for a narrow column.
+        list_below: Put the list below the file instead of beside it, for a narrow column. Comments
+            are then read in the list, because a card would cover most of the file.
 
     Attributes:
         layer: The open file's annotation layer, or None if its file type cannot be annotated.
@@ -58,6 +59,7 @@ class AnnotatedView(QWidget):
         super().__init__()
         self.file = file
         self._open_file = open_file
+        self._list_below = list_below
         self.annotations: Sequence[Annotation] = ()
         self.selected: Annotation | None = None
         self.layer: AnnotationLayer | None = None
@@ -101,6 +103,9 @@ class AnnotatedView(QWidget):
             if self.card.isAncestorOf(self.window().focusWidget() or self):
                 self.file.focus()
             self.card.hide()
+        elif self._list_below:
+            self.layer.scroll_to(annotation)
+            self.list.select(annotation)
         else:
             self.layer.scroll_to(annotation)
             self.card.show_annotation(annotation)

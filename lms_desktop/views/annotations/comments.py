@@ -128,3 +128,8 @@ class AnnotationList(QListWidget):
             self.clear()
             self.addItems(texts)
             self.setCurrentRow(current)
+
+    def select(self, annotation: Annotation) -> None:
+        """Select an annotation's entry, if it has one."""
+        ids = [listed.id for listed in self._annotations]
+        self.setCurrentRow(ids.index(annotation.id) if annotation.id in ids else -1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
-from PySide6.QtCore import QEvent, QLineF, QObject, QPointF, QRectF, Qt, Signal
+from PySide6.QtCore import QEvent, QLineF, QObject, QPointF, QRectF, QRegularExpression, Qt, Signal
 from PySide6.QtGui import (
     QColor,
     QHelpEvent,
@@ -15,6 +15,7 @@ from PySide6.QtGui import (
     QPen,
     QTextCharFormat,
     QTextCursor,
+    QTextDocument,
 )
 from PySide6.QtWidgets import QTextEdit, QToolTip
 from shiboken6 import isValid
@@ -433,8 +434,21 @@ class WordLayer(AnnotationLayer):
         self._view.setTextCursor(cursor)
 
     def add_comment(self) -> None:
-        """Start a comment on the selection, or on the word at the cursor."""
+        """Start a comment on the selection, or on the word at or near the cursor.
+
+        If no comment opened, the letters that the grader types next would act as the page's shortcuts.
+        """
+        cursor = self._view.textCursor()
+        if not cursor.hasSelection():
+            cursor.select(QTextCursor.SelectionType.WordUnderCursor)
+        if not cursor.selectedText().strip():
+            self._select_nearby_word()
         self._mark(AnnotationKind.COMMENT)
+
+    def _select_nearby_word(self) -> None:
+        word = QRegularExpression(r"(?<!\S)\S+")
+        if not self._view.find(word):
+            self._view.find(word, QTextDocument.FindFlag.FindBackward)
 
     def mark_selection(self, tool: AnnotationKind) -> bool:
         has_selection = self._view.textCursor().hasSelection()

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
-from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
+from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent, QTextCursor
 from PySide6.QtWidgets import QLabel, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
@@ -59,6 +59,8 @@ FEEDBACK_PADDING = 28  # pixels around the caption and the text
 STATUS_HEIGHT = 46  # pixels for three lines
 LABELLED_KEYS = (Qt.Key.Key_G, Qt.Key.Key_C, Qt.Key.Key_Z)
 """The shortcuts that the page's labels name. They also work in the points field, which needs no letters."""
+NAVIGATION_KEYS = (Qt.Key.Key_J, Qt.Key.Key_K, Qt.Key.Key_V)
+"""These work there only while the points are valid, so that a word typed by mistake stays in the field."""
 
 
 class GradingForm(QWidget):
@@ -100,7 +102,7 @@ class GradingForm(QWidget):
         self.feedback.setPlaceholderText(_("Add feedback for the student ..."))
         self.returned: FeedbackFiles | None = None
         self.attach_button = button(
-            _("Return &files ..."), "grading.attach", icon_name="upload", on_click=self.attach_requested.emit
+            _("Return &files ..."), "grading.attach", kind="link", on_click=self.attach_requested.emit
         )
         self.return_edited = button(_("Return edited file"), "grading.return_edited", icon_name="edit")
         self.return_edited.hide()
@@ -215,6 +217,12 @@ class GradingForm(QWidget):
         """Move the focus to the points, or to the field that this grading type has instead."""
         fields = {GradingType.COMPLETION: self._completion, GradingType.UNGRADED: self.feedback}
         fields.get(self._grading, self.points).setFocus()
+        self._select_points()
+
+    def _select_points(self) -> None:
+        """Let typing replace the points. Appending would turn a correction from 1 to 2 into 12."""
+        if self.focusWidget() is self.points:
+            self.points.selectAll()
 
     def _create_rubric_widgets(self, grader: int) -> None:
         self._assessment: RubricAssessment | None = None
@@ -304,6 +312,7 @@ class GradingForm(QWidget):
         self._row = student
         self.update_row(student)
         if is_new_student:
+            self._select_points()
             self.rubric.start_student(
                 self.open_request.request.content.criterion if self.open_request else None
             )
@@ -397,6 +406,7 @@ class GradingForm(QWidget):
         self.points.setText("" if value.points is None else format_points(value.points))
         self._completion.setCurrentIndex(0 if value.points is None else 1 if value.points else 2)
         self.feedback.setPlainText(value.feedback)
+        self.feedback.moveCursor(QTextCursor.MoveOperation.End)
         self.returned = value.returned
         self._assessment = value.rubric
         self._filling = False
@@ -495,7 +505,7 @@ class GradingForm(QWidget):
             if event.key() == Qt.Key.Key_Return and event.modifiers() & Qt.KeyboardModifier.ControlModifier:
                 event.accept()  # Handled as a key press, after a selected suggestion has been inserted.
                 return True
-            return watched is self.points and event.key() in LABELLED_KEYS and not event.modifiers()
+            return watched is self.points and self._is_page_shortcut(event)
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             if event.key() == Qt.Key.Key_Escape:
                 self.escape_pressed.emit()
@@ -508,6 +518,11 @@ class GradingForm(QWidget):
                 self.undo_requested.emit()
                 return True
         return False
+
+    def _is_page_shortcut(self, event: QKeyEvent) -> bool:
+        if event.modifiers():
+            return False
+        return event.key() in LABELLED_KEYS or (event.key() in NAVIGATION_KEYS and not self.points_error)
 
     def _can_undo_typing(self, field: QObject) -> bool:
         if field is self.points:

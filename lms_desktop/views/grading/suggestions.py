@@ -34,6 +34,8 @@ class CommentSuggestions(QListWidget):
         self._source = source
         self.setItemDelegate(BidiDelegate(self))
         self.setProperty("role", "comments")
+        self.setWordWrap(True)
+        self.setVerticalScrollMode(QListWidget.ScrollMode.ScrollPerPixel)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
         self.setFocusProxy(field)
@@ -61,16 +63,19 @@ class CommentSuggestions(QListWidget):
         self.clear()
         for text in matches:
             QListWidgetItem(text, self).setToolTip(plain_tooltip(text))
+        if matches and self.isHidden():
+            announce(self._field, _("Press Down for earlier comments."))
+        self.setVisible(bool(matches))
         if matches:
             self._place()
-            if self.isHidden():
-                announce(self._field, _("Press Down for earlier comments."))
-        self.setVisible(bool(matches))
 
     def _place(self) -> None:
         """Move below the cursor's line, or above it at the bottom of the page."""
-        self.ensurePolished()
-        height = self.count() * self.sizeHintForRow(0) + 2 * self.frameWidth()
+        max_height = self._page.height() // 2 - 2 * GAP_PX
+        self.resize(self._field.width(), max_height)
+        self.doItemsLayout()  # Wraps the rows at this width.
+        rows_height = sum(self.visualItemRect(self.item(row)).height() for row in range(self.count()))
+        height = min(rows_height + 2 * self.frameWidth(), max_height)
         line = self._field.cursorRect().translated(self._field.viewport().mapTo(self._page, QPoint()))
         top = line.bottom() + GAP_PX
         if top + height > self._page.height():

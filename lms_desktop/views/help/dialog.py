@@ -90,6 +90,7 @@ class HelpDialog(Dialog):
         self.view = GuideView()
         self.view.topic_clicked.connect(self.show_topic)
         find_bar = TextFindBar("help", self.view)
+        self.view.textChanged.connect(lambda: find_bar.set_status(""))  # It described the previous guide.
         self._back = icon_button("back", "help.back", _("Back (Alt+Left)"), self._go_back)
         self._back.setEnabled(False)
         shortcut(self, "Alt+Left", self._go_back)

@@ -349,6 +349,8 @@ class AssignmentPage(Page):
             if self.marked_work is None:  # Created on demand, because a viewer starts a subprocess.
                 self.marked_work = MarkedWorkCard(self)
                 self._task.insertWidget(0, self.marked_work)
+                self._task.removeWidget(self._rubric)  # The viewer would push its scores out of sight.
+                self._work.insertWidget(self._work.indexOf(self._grade) + 1, self._rubric)
             self.marked_work.show_version(version)
         if self.marked_work is not None:
             self.marked_work.setVisible(version is not None)

@@ -44,6 +44,7 @@ SCROLL_STEP_PX = 40
 SCROLL_MARGIN = 0.25  # fraction of the viewport left before a scroll target
 CURRENT_PAGE_LINE = 0.4  # the current page reaches this fraction of the viewport's height
 HIGHLIGHT_PADDING = 1.0
+MAX_ENLARGEMENT = 6.0  # of a narrow photo among wider ones
 MAX_PAGE_PIXELS = 16_000_000  # larger pages are rendered at a lower resolution
 # Pages are white in both themes, so these colours are fixed too.
 HIGHLIGHT_COLOUR = QColor("#ffe27a")
@@ -65,6 +66,8 @@ class PdfCanvas(QAbstractScrollArea):
         self.setLayoutDirection(Qt.LayoutDirection.LeftToRight)  # Scrolling follows page coordinates.
         self.page = 0
         self.zoom = 1.0
+        self.has_equal_widths = False
+        """Whether narrow pages are enlarged to match the widest. A photo's size only reflects its camera."""
         self.overlay: Callable[[QPainter], None] = lambda _painter: None  # paints over the pages
         self._margins: Mapping[int, float] = {}
         self._rotations: Mapping[int, int] = {}
@@ -149,6 +152,13 @@ class PdfCanvas(QAbstractScrollArea):
     def _scale(self, zoom: float | None = None) -> float:
         return float(QGuiApplication.primaryScreen().logicalDotsPerInch() / 72 * (zoom or self.zoom))
 
+    def _page_scale(self, page: int) -> float:
+        """Return the viewport pixels per point of a page."""
+        if not self.has_equal_widths:
+            return self._scale()
+        widest = max(size.width() for size in self.sizes)
+        return self._scale() * min(widest / self.sizes[page].width(), MAX_ENLARGEMENT)
+
     def _lay_out(self) -> None:
         """Position the pages, keeping the same content at the top of the viewport."""
         top = self.verticalScrollBar().value()
@@ -159,7 +169,10 @@ class PdfCanvas(QAbstractScrollArea):
             else 0.0
         )
         view = self.viewport().size()
-        sizes = [(size * self._scale()).toSize().expandedTo(QSize(1, 1)) for size in self.sizes]
+        sizes = [
+            (size * self._page_scale(page)).toSize().expandedTo(QSize(1, 1))
+            for page, size in enumerate(self.sizes)
+        ]
         width = max(max((size.width() for size in sizes), default=0) + 2 * PAGE_GAP_PX, view.width())
         self._page_rects = []
         height = PAGE_GAP_PX
@@ -185,17 +198,18 @@ class PdfCanvas(QAbstractScrollArea):
         )
 
     def _to_viewport(self, page: int, rect: Rect) -> QRectF:
-        left, top, width, height = (part * self._scale() for part in rect)
+        left, top, width, height = (part * self._page_scale(page) for part in rect)
         return QRectF(QPointF(self._page_rect(page).topLeft()) + QPointF(left, top), QSizeF(width, height))
 
     def paper_rect(self, page: int) -> QRectF:
         """Return a page's rectangle in viewport pixels, without any margin for the PDF's own comments."""
-        return QRectF(self._page_rect(page)).adjusted(0, 0, -self._margins.get(page, 0) * self._scale(), 0)
+        margin = self._margins.get(page, 0) * self._page_scale(page)
+        return QRectF(self._page_rect(page)).adjusted(0, 0, -margin, 0)
 
     def page_transform(self, page: int) -> QTransform:
         """Return the map from points on the page, before the user rotated it, to viewport pixels."""
         origin = self._page_rect(page).topLeft()
-        scale = self._scale()
+        scale = self._page_scale(page)
         return self._rotation(page) * QTransform(scale, 0, 0, scale, origin.x(), origin.y())
 
     def _rotation(self, page: int) -> QTransform:
@@ -340,7 +354,7 @@ class PdfCanvas(QAbstractScrollArea):
         for page in self.visible_pages():
             rect = self._page_rect(page)
             if rect.contains(position.toPoint()):
-                return page, ((position - QPointF(rect.topLeft())) / self._scale()).toTuple()
+                return page, ((position - QPointF(rect.topLeft())) / self._page_scale(page)).toTuple()
         return None
 
     def _link_target(self, event: QMouseEvent) -> int | None:

@@ -241,6 +241,7 @@ class PdfViewer(QWidget):
     def _show(self, result: OpenResult) -> None:
         """Display the current document after it has been opened or rotated."""
         self._is_image = result.is_image
+        self.view.has_equal_widths = result.is_image
         had_focus = self._stack.currentWidget().hasFocus()
         self.view.show_document(self._document, () if result.problem else result.sizes, result.margins)
         self.find_bar.set_document(self._document, self.pages)

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
-from PySide6.QtCore import QMimeData, Qt
-from PySide6.QtGui import QPainter, QPaintEvent, QTextBlockFormat, QTextCursor
+from PySide6.QtCore import QMimeData, QPoint, Qt
+from PySide6.QtGui import QFocusEvent, QPainter, QPaintEvent, QTextBlockFormat, QTextCursor
 from PySide6.QtWidgets import QTextEdit
 
 from lms_desktop.i18n import _
@@ -40,6 +40,16 @@ class ProseView(QTextEdit):
             cursor.insertText(paragraph)
         cursor.endEditBlock()
         self.moveCursor(QTextCursor.MoveOperation.Start)
+
+    def focusInEvent(self, event: QFocusEvent) -> None:
+        """Move the cursor to the text in view, so that the next key does not scroll back to the start."""
+        super().focusInEvent(event)
+        if event.reason() == Qt.FocusReason.MouseFocusReason or self.textCursor().hasSelection():
+            return
+        if not self.viewport().rect().intersects(self.cursorRect()):
+            cursor = self.cursorForPosition(QPoint(MARGIN_PX, self.cursorRect().height() + LINE_GAP_PX))
+            cursor.movePosition(QTextCursor.MoveOperation.StartOfLine)
+            self.setTextCursor(cursor)
 
     def createMimeDataFromSelection(self) -> QMimeData:
         return plain_text_mime_data(self.textCursor())

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from PIL import Image, ImageDraw
-from PySide6.QtCore import QPoint, Qt
+from PySide6.QtCore import QPoint, QPointF, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QTableView
 
@@ -36,10 +36,10 @@ def intervals() -> Intervals:
     return replace(QUICK_AUTOSAVE, hand_poll_ms=300)
 
 
-def photos(count: int) -> dict[str, bytes]:
+def photos(count: int, size: tuple[int, int] = (1200, 1600)) -> dict[str, bytes]:
     files = {}
     for number in range(1, count + 1):
-        image = Image.new("L", (1200, 1600), "white")
+        image = Image.new("L", size, "white")
         ImageDraw.Draw(image).text((200, 100), f"Page {number}", font_size=120)
         jpeg = io.BytesIO()
         image.save(jpeg, "JPEG")
@@ -103,6 +103,10 @@ def test_student_reads_the_marks_on_her_words(grader, scenario, open_app, tmp_pa
     assert highlighted(mia.find("marked.text")) == ["hevy", "تتبخر"]
     assert mia.find("annotations.list").item(0).text() == "“hevy” · Omar Haddad\n1. Check the spelling"
     assert find_accessibility_problems(mia.window) == []
+    annotated = mia.page.marked_work.annotated
+    annotated.layer.clicked.emit(next(mark for mark in annotated.annotations if mark.words.quote == "تتبخر"))
+    assert annotated.card.isHidden(), "A card would cover the work"
+    assert annotated.list.currentRow() == 1
     assert "answer.txt, version 2" not in mia.visible_text()
     mia.press("receipt.show")
     assert "answer.txt, version 2" in mia.visible_text()
@@ -159,6 +163,48 @@ def test_labelled_keys_work_and_earlier_feedback_is_offered(grader, scenario) ->
     assert not grader.find("bank.delete").isEnabled()
     grader.press("bank.ok")
     assert grader.page.form.feedback.toPlainText() == "Name the three stages."
+
+
+def test_second_visit_replaces_the_points_and_continues_the_feedback(grader) -> None:
+    form = grader.page.form
+    press(grader, "G 1 C", "Good.")
+    press(grader, "Esc G 2")
+    assert form.points.text() == "2"
+    press(grader, "J K 3 C", " Why?")
+    assert (form.points.text(), form.feedback.toPlainText()) == ("3", "Good. Why?")
+    press(grader, "Esc G", "ok")
+    assert form.points.text() == "ok"
+    press(grader, "G 3")
+
+
+def test_long_suggestion_is_wrapped(grader) -> None:
+    press(grader, "C", "Good retelling, but the ending is missing and the order of events is unclear. " * 3)
+    press(grader, "Ctrl+Return C", "Good")
+    suggestions = grader.find("grading.feedback.suggestions")
+    row = suggestions.visualItemRect(suggestions.item(0))
+    assert suggestions.viewport().rect().contains(row.adjusted(0, 0, -8, 0))  # without its padding
+    assert row.height() > 5 * suggestions.fontMetrics().lineSpacing()
+
+
+def test_marking_starts_where_the_answer_was_scrolled_to(grader, scenario, tmp_path) -> None:
+    show_work(grader, scenario, tmp_path, {"answer.txt": b"first " * 50 + b"later " * 2000})
+    press(grader, "G PgDown PgDown V Shift+N", "Here")
+    assert highlighted(grader.page.file.view) == ["later"]
+
+
+def test_comment_on_a_blank_line_goes_to_a_nearby_word(grader, scenario, tmp_path) -> None:
+    show_work(grader, scenario, tmp_path, {"answer.txt": b"One\n\nTwo and three\n\n"})
+    press(grader, "V Down Shift+N", "yes")
+    press(grader, "Esc Ctrl+End Shift+N", "yes")
+    assert highlighted(grader.page.file.view) == ["Two", "three"]
+
+
+def test_small_photo_is_as_wide_as_a_large_one(grader, scenario, tmp_path) -> None:
+    show_work(grader, scenario, tmp_path, photos(2) | photos(1, (400, 600)))
+    canvas = grader.page.reader.view
+    assert canvas.paper_rect(0).width() == pytest.approx(canvas.paper_rect(1).width(), abs=1)
+    corner = canvas.page_transform(0).map(QPointF(*canvas.sizes[0].toTuple()))
+    assert (corner - canvas.paper_rect(0).bottomRight()).manhattanLength() < 2
 
 
 def test_invalid_points_are_reported_once(grader) -> None:

@@ -7,6 +7,7 @@ from unittest.mock import patch
 import pytest
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QLabel
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import drafts
@@ -285,6 +286,12 @@ def test_student_sees_the_rubric_and_gets_a_regrade(omar: Actor, scenario: Gradi
     assert "Applied" not in mia.visible_text()
     release(omar)
     mia.wait_for_text("6.5 / 8")
+    mia.window.resize(1366, 768)
+    mia.settle()
+    (score,) = [
+        text for text in mia.page.findChildren(QLabel) if text.isVisible() and text.text() == "6.5 / 8"
+    ]
+    assert not score.visibleRegion().isEmpty(), "The scores are in view beside the marked work"
     assert "Regrade requests" not in mia.visible_text()
     omar.choose_menu_item("grading.more", "grading.more.regrades")
     omar.press("regrades.allowed")
