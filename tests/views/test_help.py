@@ -4,6 +4,7 @@ from PySide6.QtCore import Qt, QUrl
 from PySide6.QtTest import QTest
 
 from lms_desktop.views.help.dialog import HelpDialog
+from lms_desktop.views.viewer.find_bar import TextFindBar
 from tests.screens.languages import use_language
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor, OpenApp
@@ -114,8 +115,13 @@ def test_help_and_search_speak_spanish(open_app: OpenApp, qapp) -> None:
     assert top_line(dialog) == "El trabajo diario"
     omar.press("help.contents")
     omar.wait_until(lambda: dialog.topic == "index.md")
+    find_bar = dialog.findChild(TextFindBar)
+    find_bar.field.setText("pasar lista")
+    omar.press("help.search")
+    assert find_bar.count.text() == "No se encontró"
     omar.press("help.translated")
     omar.wait_until(lambda: top_line(dialog) == "El trabajo diario")
+    assert find_bar.count.text() == ""
     omar.press("help.ok")
     omar.press("header.search")
     for query, action in (
