@@ -89,7 +89,9 @@ def test_other_text_is_shown_as_lines(name: str, unit: str, count: int) -> None:
 
 def test_answer_with_pasted_control_characters_can_be_read_and_exported() -> None:
     data = b"evapo\x02ration"
-    assert decode_content("answer.txt", data).text == "evapo\ufffdration"
+    content = decode_content("answer.txt", data)
+    assert isinstance(content, PlainText)
+    assert content.text == "evapo\ufffdration"
     pdf = asyncio.run(export_annotated_pdf("answer.txt", data, []))
     assert "ration" in pypdfium2.PdfDocument(pdf)[0].get_textpage().get_text_bounded()
 

@@ -4,8 +4,10 @@ import random
 
 import pytest
 
-from lms_desktop.assessment.items import option_letter
+from lms_desktop.assessment.items import QuizItem, option_letter
 from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.essay import Essay
+from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.questions.conversion import QuestionFileError
 from lms_desktop.import_export.questions.gift import is_gift
 from lms_desktop.import_export.questions.reader import read_questions, read_typed_file
@@ -65,16 +67,31 @@ def questions(text: str) -> list[TypedPart]:
     return [part for part in read_typed_test(text) if part.settings.is_question]
 
 
+def imported(data: bytes) -> list[QuizItem]:
+    return [result.item for result in read_questions(data) if result.item]
+
+
+def choice(item: QuizItem) -> SingleChoice:
+    assert isinstance(item.body, SingleChoice)
+    return item.body
+
+
+def text_of(data: bytes) -> str:
+    source = read_typed_file(data)
+    assert source is not None
+    return source.text
+
+
 def keys(text: str) -> list[str]:
     return ["".join(map(option_letter, sorted(part.settings.key))) for part in questions(text)]
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_layout_gives_questions_and_keys_without_their_marks(layout: str) -> None:
-    items = [result.item for result in read_questions(LAYOUTS[layout].encode()) if result.item]
-    assert items[0].body.options[1].text == "Neon"
+    items = imported(LAYOUTS[layout].encode())
+    assert choice(items[0]).options[1].text == "Neon"
     assert [
-        (item.text, [option.text for option in item.body.options if option.credit]) for item in items
+        (item.text, [option.text for option in choice(item).options if option.credit]) for item in items
     ] == [
         (GAS, ["Carbon dioxide"]),
         (ORGAN, ["Heart"]),
@@ -185,7 +202,7 @@ def test_what_belongs_to_an_option_is_not_a_mark(option: str) -> None:
 @pytest.mark.parametrize("stem", ["Grass is", "Grass is ____"])
 def test_a_key_at_the_end_of_a_question_is_removed(stem: str) -> None:
     (part,) = questions(f"1. {stem} Ans: B\na) Red\nb) Green")
-    assert (part.text, part.settings.key) == (stem, {1})
+    assert (part.text, part.settings.key) == (stem, frozenset({1}))
 
 
 @pytest.mark.parametrize(
@@ -228,7 +245,8 @@ def test_statements_code_and_formulas_stay_in_their_question() -> None:
 
 def test_a_question_without_options_is_a_short_answer_or_an_essay() -> None:
     text = "1. Capital?\nAnswer: Paris\n2. Why?\nAnswer: It lies on a river.\n3. Discuss."
-    short, with_notes, essay = (result.item for result in read_questions(text.encode()))
+    short, with_notes, essay = imported(text.encode())
+    assert isinstance(with_notes.body, Essay)
     assert short.body.solution() == ("Paris",)
     assert (with_notes.text, with_notes.body.grading_notes) == ("Why?", "It lies on a river.")
     assert essay.body.kind() == "essay"
@@ -258,20 +276,22 @@ def test_braces_do_not_make_a_test_gift() -> None:
 )
 def test_a_word_file_keeps_its_content_but_not_the_marks_of_keys(mark: str) -> None:
     picture, formula, without_key = (result.item for result in read_questions(word_test(mark)))
+    assert picture is not None
+    assert formula is not None
     assert picture.prompt().fields[0].options == ("A root", "A leaf")
     assert len(picture.prompt().images) == 1
-    assert formula.body.options[0].text == "10<sup>3</sup>"
-    assert "<mfrac>" in formula.body.options[1].text
+    assert choice(formula).options[0].text == "10<sup>3</sup>"
+    assert "<mfrac>" in choice(formula).options[1].text
     assert [picture.body.solution(), formula.body.solution(), without_key] == [("1",), ("0",), None]
 
 
 def test_word_lists_continue_unless_they_restart() -> None:
     data = word_file(*(list_item(0, word_run("Q"), list_id=list_id) for list_id in (1, 2, 3, 3)))
-    assert read_typed_file(data).text == "1. Q\n2. Q\n1. Q\n2. Q"
+    assert text_of(data) == "1. Q\n2. Q\n1. Q\n2. Q"
 
 
 def test_a_scan_is_shown_as_unused() -> None:
-    (part,) = read_typed_test(read_typed_file(word_file(list_item(0, PICTURE, list_id=0))).text)
+    (part,) = read_typed_test(text_of(word_file(list_item(0, PICTURE, list_id=0))))
     assert "<img" in part.source
     assert not part.settings.is_included
 

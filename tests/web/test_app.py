@@ -234,10 +234,10 @@ def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom:
         phone.storage.clear()
         phone.storage.is_full = True
         async with phone.tab(await phone.link()) as app:
-            assert app.status.state == "no-storage"
+            state_when_full = app.status.state
+            assert state_when_full == "no-storage"
             phone.storage.is_full = False
             app.wake()
-            await eventually(lambda: app.status.state != "no-storage")
-            assert app.status.state == "online"
+            await eventually(lambda: app.status.state == "online")
 
     with_phone(classroom, scenario)

@@ -25,7 +25,9 @@ class TimeWarning(QObject):
         self._warnings_given = 0
         self._pause = QTimer(self, singleShot=True, interval=PAUSE_MS)
         self._pause.timeout.connect(self._speak)
-        QApplication.instance().focusChanged.connect(self.note_activity)
+        application = QApplication.instance()
+        assert isinstance(application, QApplication)
+        application.focusChanged.connect(self.note_activity)
 
     def set_remaining(self, remaining_ms: int) -> None:
         """Warn if a warning time has just passed. After extra time is granted, the warnings come again."""

@@ -18,7 +18,6 @@ from lms_desktop.views.widgets.common import (
     Banner,
     FramelessScrollArea,
     HeightForWidthWidget,
-    add_to_layout,
     clear_layout,
     hbox,
     label,
@@ -194,7 +193,8 @@ class PasteReview(QWidget):
         self._kind.setCurrentIndex(self._kind.findData(settings.kind))
         self._question.addWidget(ItemText("paste_questions.question", part.question_text(settings)))
         if settings.is_choice:
-            add_to_layout(self._question, [self._option(part, index) for index in range(len(part.options))])
+            for index in range(len(part.options)):
+                self._question.addLayout(self._option(part, index))
         elif settings.kind == "short_answer":
             answer = line_edit("paste_questions.answer", _("Answer"), settings.answer, MAX_ANSWER_LENGTH)
             answer.textChanged.connect(lambda text: self._correct(part, answer=text))
