@@ -45,6 +45,7 @@ COURSE: Final = Course(_SAMPLE["title"], "ALG-10", _SAMPLE["text"], _SAMPLE["col
 SEARCHING_QUIZ: Final = "Searching quiz"
 SORTING_QUIZ: Final = "Sorting quiz"
 READING: Final = "Read about sorting"
+TUTOR_QUESTION: Final = "How does insertion sort work?"
 QUIZ_DAY: Final = week_start(4) + 3
 PAPER_TEST_DAY: Final = week_start(5)
 

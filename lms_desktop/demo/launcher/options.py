@@ -18,7 +18,7 @@ class LauncherOptions:
     """
 
     course: str = algorithms.COURSE.title
-    question: str = "How does insertion sort work?"
+    question: str = algorithms.TUTOR_QUESTION
     homework: tuple[str, bytes] | None = None
     model: str = "smollm3"
     constraints: Path | None = None

@@ -22,7 +22,7 @@ from lms_desktop.views.widgets.composition import LineEdit
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 
-DateOrder = Literal["day first", "month first"]
+DateOrder = Literal["day_first", "month_first"]
 YEARS = range(1970, 2100)
 """The years that can be typed. Any other is taken for a typing error."""
 MONTHS = 12
@@ -41,10 +41,10 @@ def regional_date_order(tag: str, zone: str) -> DateOrder | None:
     region = QLocale(tag)
     pattern = region.dateFormat(QLocale.FormatType.ShortFormat)
     if pattern.startswith("d"):
-        return "day first"
+        return "day_first"
     # Set-up suggests US English wherever a country has no English of its own, so the time zone must agree.
     is_in_region = QTimeZone(zone.encode()).territory() in (region.territory(), QLocale.Country.AnyCountry)
-    return "month first" if pattern.startswith("M") and is_in_region else None
+    return "month_first" if pattern.startswith("M") and is_in_region else None
 
 
 def parse_date_time(
@@ -90,9 +90,9 @@ def _parse_day(words: list[str], locale: QLocale, order: DateOrder | None) -> QD
         case [int(year), int(month), int(day)] if year in YEARS:
             return QDate(year, month, day)
         case [int(first), int(second), int(year)]:
-            if order == "month first" and first <= MONTHS:
+            if order == "month_first" and first <= MONTHS:
                 return QDate(year, first, second)
-            if order == "day first" or locale.dateFormat(QLocale.FormatType.ShortFormat).startswith("d"):
+            if order == "day_first" or locale.dateFormat(QLocale.FormatType.ShortFormat).startswith("d"):
                 return QDate(year, second, first)
             # Computers are set to US English all over the world, so 3/4/2027 could be either month.
             if first == second or max(first, second) > MONTHS:

@@ -8,7 +8,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.submissions import marked_work
 from tests.support.archives import export_archive
 from tests.views.actor import Actor, OpenApp
-from tests.views.grading.test_marking import ANSWER, hand_in, highlighted, photos, press, show_work
+from tests.views.grading.marking import ANSWER, hand_in, highlighted, photos, press, show_work
 from tests.views.grading_page import GradingScenario, release
 from tests.views.grading_page import grader as grader
 from tests.views.grading_page import intervals as intervals

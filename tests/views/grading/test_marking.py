@@ -1,11 +1,8 @@
 """Marking typed and photographed answers with the keyboard, and reading them as a student."""
 
-import io
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
-from PIL import Image, ImageDraw
 from PySide6.QtCore import QPoint, QPointF, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QTableView
@@ -13,65 +10,23 @@ from PySide6.QtWidgets import QTableView
 from lms_desktop.client.courses import course
 from lms_desktop.client.grading.annotation_store import AnnotationStore
 from lms_desktop.client.people import people
-from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions import submit
+from lms_desktop.client.session import Role
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.workspaces.presence import PresenceReporter, list_raised_hands
 from lms_desktop.client.workspaces.workspace import Workspace
-from lms_desktop.protocol.local import ItemState
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_accessibility_problems
-from tests.views.actor import Actor
-from tests.views.grading_page import QUICK_AUTOSAVE, GradingScenario, committed_rows, points, wait_for_commit
+from tests.views.grading.marking import ANSWER, hand_in, highlighted, photos, press, show_work
+from tests.views.grading_page import QUICK_AUTOSAVE, committed_rows, points, wait_for_commit
 from tests.views.grading_page import grader as grader
 from tests.views.grading_page import scenario as scenario
 from tests.views.grading_page import school as school
-
-ANSWER = "The sun 🌞🌞 makes the puddle hot.\nWhen the clouds are hevy it rains.\nتتبخر المياه ثم تمطر."
 
 
 @pytest.fixture
 def intervals() -> Intervals:
     return replace(QUICK_AUTOSAVE, hand_poll_ms=300)
-
-
-def photos(count: int, size: tuple[int, int] = (1200, 1600)) -> dict[str, bytes]:
-    files = {}
-    for number in range(1, count + 1):
-        image = Image.new("L", size, "white")
-        ImageDraw.Draw(image).text((200, 100), f"Page {number}", font_size=120)
-        jpeg = io.BytesIO()
-        image.save(jpeg, "JPEG")
-        files[f"{number:02}.jpg"] = jpeg.getvalue()
-    return files
-
-
-async def hand_in(student: Session, assignment: int, folder: Path, files: dict[str, bytes]) -> None:
-    for name, data in files.items():
-        (folder / name).write_bytes(data)
-    prepared = await submit.prepare_submission(
-        student, assignment=assignment, paths=[folder / name for name in files]
-    )
-    item = await submit.submit_files(student, assignment=assignment, prepared=prepared)
-    await submit.wait_for_submission(student, item=item, until=ItemState.ACCEPTED)
-
-
-def show_work(grader: Actor, scenario: GradingScenario, folder: Path, files: dict[str, bytes]) -> None:
-    grader.window.resize(1366, 768)
-    grader.run(hand_in(scenario.classroom.students[0], scenario.classroom.assignment, folder, files))
-    grader.wait_until(lambda: grader.page.file.path == (next(iter(files)),))
-    grader.settle()
-
-
-def press(actor: Actor, keys: str, then_type: str = "") -> None:
-    for key in keys.split():
-        actor.press_keys(key)
-    QTest.keyClicks(actor.window.focusWidget(), then_type)
-
-
-def highlighted(view) -> list[str]:
-    return [selection.cursor.selectedText() for selection in view.extraSelections()]
 
 
 def test_student_reads_the_marks_on_her_words(grader, scenario, open_app, tmp_path) -> None:
