@@ -33,7 +33,7 @@ from PySide6.QtCore import (
 )
 from PySide6.QtWidgets import QApplication
 
-from lms_desktop.client.user_folder import open_user_folder
+from lms_desktop.client.files.user_folder import open_user_folder
 from lms_desktop.config import (
     is_on_unfrozen_volume,
     machine_data_dir,
@@ -62,7 +62,7 @@ from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme
 
 if TYPE_CHECKING:
-    from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.client.connection.node_client import NodeClient
     from lms_desktop.demo.launcher.options import LauncherOptions
     from lms_desktop.demo.school import DemoSchool
     from lms_desktop.protocol.startup import StartupStatus
@@ -236,7 +236,7 @@ async def _run_main_window(  # noqa: PLR0913
         create_previous_crash_dialog(window, last_crash).open()
     elif last_crash is not None:
         window.messages.info(_("The app closed unexpectedly last time. Your unsaved text has been restored."))
-    from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.client.connection.node_client import NodeClient
     from lms_desktop.system.logs import APP_LOG, configure_logging
 
     with contextlib.suppress(OSError):  # run without a log if the disk is full
@@ -488,7 +488,7 @@ class EmbeddedNode(QObject):
         return self._data.is_dir() and (self._data == service_data_dir() or not is_writable(self._data))
 
     def _is_listening(self) -> bool:
-        from lms_desktop.client.node_client import is_listening
+        from lms_desktop.client.connection.node_client import is_listening
 
         return is_listening(self._data)
 

@@ -22,9 +22,9 @@ from lms_desktop.system.drives import SIMULATED_DRIVES_VARIABLE
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 from lms_desktop.views import load_qt
-from tests.support.drives import SHARED_MEMORY, STICK_PREFIX
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
+from tests.support.machines.drives import SHARED_MEMORY, STICK_PREFIX
 from tests.support.templates import Templates
 from tests.tiers import TESTS, line_in_quick_list, may_have_tests, tier_of
 
@@ -58,8 +58,8 @@ vars(admin)["lower_priority"] = lambda: None
 # pytest shows the values of a failed assertion only in test modules and in helpers that are listed here.
 pytest.register_assert_rewrite(
     "tests.node.local_rpc",
-    "tests.support.course_imports",
-    "tests.support.numeric_questions",
+    "tests.support.courses.course_imports",
+    "tests.support.quizzes.numeric_questions",
     "tests.support.shell",
     "tests.upgrade.golden.opening",
     "tests.upgrade.installed",

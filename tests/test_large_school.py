@@ -10,8 +10,8 @@ from typing import Any, cast
 import pytest
 
 from lms_desktop.backup import format as layout
-from lms_desktop.client import search
 from lms_desktop.client.audit import audit
+from lms_desktop.client.overview import search
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.snapshots import rows
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES

@@ -44,13 +44,13 @@ from lms_desktop.cli.reporting import (
     parse_arguments,
     run_and_report,
 )
+from lms_desktop.client.connection.node_client import NodeClient, is_listening
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
+from lms_desktop.client.files.user_folder import open_user_folder
 from lms_desktop.client.machines.backup import summarize_contents
 from lms_desktop.client.machines.backup_trial import TrialReport
 from lms_desktop.client.machines.setup import SetupStatus, join_school
-from lms_desktop.client.node_client import NodeClient, is_listening
 from lms_desktop.client.people.recovery_kit import prepare_appointment
-from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, ngettext, set_language, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan

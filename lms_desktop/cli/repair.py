@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from pathlib import Path
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
 from lms_desktop.client.machines.repair_summary import RepairSummary
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.node.machine.identity import start_boot
 from lms_desktop.node.recovery.repair import RepairService, RepairSite

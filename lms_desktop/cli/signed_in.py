@@ -14,14 +14,14 @@ from typing import Final
 from lms_desktop import config
 from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, add_report_options, run_and_report
 from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.connection.node_client import NodeClient, is_listening
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.years import load_current_year
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError, SignInError, file_read_error
-from lms_desktop.client.node_client import NodeClient, is_listening
+from lms_desktop.client.files.user_folder import open_user_folder
 from lms_desktop.client.session import Session
-from lms_desktop.client.signin import load_school, sign_in
-from lms_desktop.client.timeouts import UNATTENDED
-from lms_desktop.client.user_folder import open_user_folder
+from lms_desktop.client.signin.signin import load_school, sign_in
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.node.machine.preflight import reject_unpublished_folder

@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from lms_desktop import config
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.report_cards.checking import CardVerdict, check_file
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.errors import DataVersionError, NodeError

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from lms_desktop.client.connection.link import Event
 from lms_desktop.client.errors import ClientError, NodeUnreachableError, SchoolOfflineError, SignedOutError
-from lms_desktop.client.link import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem

@@ -19,10 +19,10 @@ from typing import Generic, TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchWrite, RowErrors, send_all, send_rows
-from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
 from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.keys.encryption import Decryptor, Recipient, encrypt_item, encryption_context
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record

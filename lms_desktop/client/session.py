@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 
 from msgspec import structs
 
-from lms_desktop.client.checkpoint import CheckpointTracker
-from lms_desktop.client.encryption import Decryptor
+from lms_desktop.client.connection.checkpoint import CheckpointTracker
+from lms_desktop.client.connection.link import ConnectionChanged, Event, Link, with_edits_of
 from lms_desktop.client.errors import (
     ClientError,
     CommandRejectedError,
@@ -21,10 +21,10 @@ from lms_desktop.client.errors import (
     SignedOutError,
     SignInError,
 )
-from lms_desktop.client.key_unlock import unwrap_keys
-from lms_desktop.client.link import ConnectionChanged, Event, Link, with_edits_of
-from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
-from lms_desktop.client.pin import PinLock, is_pin
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, log_autosave_error
+from lms_desktop.client.keys.encryption import Decryptor
+from lms_desktop.client.keys.key_unlock import unwrap_keys
+from lms_desktop.client.keys.pin import PinLock, is_pin
 from lms_desktop.i18n import _, set_school_region
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import (

@@ -5,8 +5,8 @@ from collections.abc import Collection, Sequence
 
 from msgspec.structs import asdict
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.grading.grades import list_grades_by_id

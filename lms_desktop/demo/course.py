@@ -12,7 +12,7 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.materials import NewMaterial
 from lms_desktop.client.files.preflight import inspect_file
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
 from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.session import Session, WriteResult

@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from subprocess import PIPE, Popen, TimeoutExpired
 
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetStatus, NodeStatus
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG

@@ -7,15 +7,15 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses import sources
 from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.client.tutor.tutor import get_tutor_state

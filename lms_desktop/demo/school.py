@@ -9,15 +9,15 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.client import signin
 from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.connection.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.errors import SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.encoder_download import EncoderDownload
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
 from lms_desktop.i18n import _

@@ -9,7 +9,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.pairing import Pairing, offer_pairing
 from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import STUDENTS, DemoSchool

@@ -5,9 +5,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from lms_desktop.client.batch import settle_outbox
-from lms_desktop.client.class_teachers import set_class_teachers
+from lms_desktop.client.class_setup.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.connection.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.courses.key_rotation import rotate_exposed_keys
 from lms_desktop.client.courses.terms import load_terms
@@ -15,7 +16,6 @@ from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
-from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.clock import PastClock
 from lms_desktop.demo.content import (
     algorithms,

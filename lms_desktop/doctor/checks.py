@@ -6,9 +6,9 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from lms_desktop.client.connection.node_client import NodeClient, read_address
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.diagnostics import Finding, Health
-from lms_desktop.client.node_client import NodeClient, read_address
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, sign_in_folder
 from lms_desktop.doctor import node_checks
 from lms_desktop.doctor.gateway_checks import check_gateway

@@ -11,7 +11,7 @@ from typing import Any
 import aiohttp
 from aiohttp.connector import Connection
 
-from lms_desktop.client.link import Link
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.doctor.node_checks import NodeSnapshot
 from lms_desktop.i18n import _, ngettext

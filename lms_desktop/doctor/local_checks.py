@@ -13,8 +13,8 @@ from typing import TypeVar
 import psutil
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.files.user_folder import check_user_folder
 from lms_desktop.client.machines.diagnostics import Finding, Health
-from lms_desktop.client.user_folder import check_user_folder
 from lms_desktop.config import user_data_dir
 from lms_desktop.i18n import _, format_decimal, ngettext
 from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES

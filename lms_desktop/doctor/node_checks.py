@@ -5,10 +5,10 @@ import time
 from dataclasses import dataclass
 
 from lms_desktop import __version__
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.backup.plan import OVERDUE_MS
 from lms_desktop.node.consensus.validation import MAX_CLOCK_SKEW_MS

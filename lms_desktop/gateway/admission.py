@@ -6,7 +6,7 @@ The decision uses a cache of a few facts from the ledger, so unauthenticated vis
 import asyncio
 import time
 
-from lms_desktop.client.link import Link
+from lms_desktop.client.connection.link import Link
 from lms_desktop.gateway.errors import RefusedError, require
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, GetStatus, NodeStatus

@@ -9,8 +9,8 @@ from typing import Final
 
 from aiohttp import web
 
+from lms_desktop.client.connection.link import ConnectionChanged, Event, Link
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.gateway.admission import Admission
 from lms_desktop.gateway.byte_budget import ByteBudget
 from lms_desktop.gateway.connection import DeviceConnection, receive_call

@@ -11,8 +11,8 @@ from msgspec import Raw
 from msgspec.structs import replace
 
 import lms_desktop.school.registry  # noqa: F401
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.link import Link
 from lms_desktop.gateway.errors import FAILED, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
 from lms_desktop.gateway.pieces import PieceBuffer

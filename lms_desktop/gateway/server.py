@@ -10,9 +10,9 @@ from typing import Final, NamedTuple, TypeAlias
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.gateway.errors import RefusedError
 from lms_desktop.gateway.hub import Hub
 from lms_desktop.gateway.limits import AddressBuckets, GatewayLimits

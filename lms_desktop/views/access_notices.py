@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from lms_desktop.client.dashboard import AccessOverview
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.overview.dashboard import AccessOverview
 from lms_desktop.client.people.access import clear_restore_notice
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.i18n import _, ngettext

@@ -12,9 +12,9 @@ from PySide6.QtCore import QLocale, QRect, Qt
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QSizePolicy, QWidget
 
-from lms_desktop.client.calendar import CalendarEntry, load_calendar, to_icalendar
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.overview.calendar import CalendarEntry, load_calendar, to_icalendar
 from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.i18n import N_, _, format_long_date
 from lms_desktop.school.courses.assignments import Assignment

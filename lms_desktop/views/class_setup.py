@@ -11,7 +11,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.class_setup import (
+from lms_desktop.client.class_setup.class_setup import (
     ClassList,
     find_name_columns,
     keep_invitation_codes,

@@ -25,7 +25,7 @@ from lms_desktop.client.coursework.corrections.parts import CopyState, ItemPart
 from lms_desktop.client.coursework.corrections.saving import CopyEdit, check_edit, save_edit
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.views.grade_changes.preview import confirm_assignment_edit, confirm_changes

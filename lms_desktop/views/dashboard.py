@@ -9,7 +9,6 @@ from typing import Any
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.courses.key_rotation import (
     ColleagueApproval,
@@ -27,10 +26,11 @@ from lms_desktop.client.formatting import (
     format_time_ago,
     now_ms,
 )
-from lms_desktop.client.grading.rewrap import RewrapApproval
-from lms_desktop.client.inbox import InboxKind
+from lms_desktop.client.key_sharing.rewrap import RewrapApproval
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
+from lms_desktop.client.overview import dashboard as api
+from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.client.people.old_key_grants import OldKeyReview, list_old_key_reviews
 from lms_desktop.client.submissions.status_labels import to_do_badge
 from lms_desktop.client.tutor.practice_results import send_results

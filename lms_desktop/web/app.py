@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.errors import (
     ClientError,
     FileWriteError,
@@ -19,7 +20,6 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session, revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
-from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal

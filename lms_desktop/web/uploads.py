@@ -23,6 +23,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.audit.rejections import report_unsent_work
 from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.connection.transfers import TransferMeter
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -49,7 +50,6 @@ from lms_desktop.client.submissions.submit import (
     resend_submission,
     resume_upload,
 )
-from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem

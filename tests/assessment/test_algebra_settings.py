@@ -7,7 +7,7 @@ from lms_desktop.assessment.algebra.comparison import Domain
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import InvalidItemError
-from tests.support.quiz_items import answers
+from tests.support.quizzes.quiz_items import answers
 
 
 def question(key: str, **domains: Domain) -> Algebraic:

@@ -20,7 +20,7 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice, balanced_credits
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
-from tests.support.quiz_items import ITEMS, answers, sample_quiz
+from tests.support.quizzes.quiz_items import ITEMS, answers, sample_quiz
 
 CHOICE = SingleChoice(answers(right=100, half=50, wrong=0, penalised=-50))
 BLANKS = FillInBlanks((Blank(CHOICE, 3), Blank(CHOICE, 1)))

@@ -10,8 +10,8 @@ from lms_desktop.assessment.quiz import FixedQuestion, InvalidQuizError, QuizPla
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.import_export.questions.moodle_backup import BackupQuestions, read_backup_questions
 from lms_desktop.import_export.questions.reader import QuizGroup, read_package_questions
-from tests.support.question_formats import canvas_item, only, percent, read, write_moodle_xml
-from tests.support.quiz_items import ITEMS
+from tests.support.files.question_formats import canvas_item, only, percent, read, write_moodle_xml
+from tests.support.quizzes.quiz_items import ITEMS
 
 PNG = b"\x89PNG" + bytes(20_000)
 

@@ -18,8 +18,8 @@ from lms_desktop.client.quizzes.review import encode_review
 from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.wire import encode
-from tests.support.question_formats import only, read, write_moodle_xml
-from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
+from tests.support.files.question_formats import only, read, write_moodle_xml
+from tests.support.quizzes.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
 
 def graded_quiz(item: QuizItem) -> QuizKey:

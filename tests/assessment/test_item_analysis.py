@@ -14,7 +14,7 @@ from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.client.quizzes.review import encode_review
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
 
 
 def scored(

@@ -5,7 +5,7 @@ import pytest
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.short_answer import ShortAnswer
-from tests.support.quiz_items import answers
+from tests.support.quizzes.quiz_items import answers
 
 
 def score(key: str, typed: str) -> list[object]:

@@ -18,7 +18,7 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE
-from tests.support.numeric_questions import HALF, METRES, check, number
+from tests.support.quizzes.numeric_questions import HALF, METRES, check, number
 
 
 @pytest.mark.parametrize(

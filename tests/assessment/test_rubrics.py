@@ -19,9 +19,9 @@ from lms_desktop.assessment.rubrics import (
     set_score,
     toggle_item,
 )
-from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.wire import encode
-from tests.support.rubrics import ARGUMENT, LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK
+from tests.support.grades.rubrics import ARGUMENT, LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK
 
 Edits = list[tuple[int, RubricSelection | None]]
 SELECTIONS = st.builds(RubricSelection, st.lists(st.integers(1, 5), max_size=3, unique=True).map(tuple))

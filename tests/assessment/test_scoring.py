@@ -26,7 +26,7 @@ from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.wire import decode, encode
-from tests.support.quiz_items import ITEMS, answers, sample_quiz
+from tests.support.quizzes.quiz_items import ITEMS, answers, sample_quiz
 
 SEEDS = [bytes([number]) for number in range(30)]
 BANK = {number: replace(ITEMS["single_choice"], category="a/b" if number < 3 else "a") for number in range(8)}

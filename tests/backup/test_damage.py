@@ -18,7 +18,7 @@ from lms_desktop.backup.writer import WrittenBackup, write_backup
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.primitives import SigningKey
 from tests.backup.fake_source import GENESIS, RECOVERY, FakeSource, source_with_files
-from tests.support.backups import flip_bit, last_part
+from tests.support.recovery.backups import flip_bit, last_part
 
 
 def back_up(stick: Path, school: FakeSource, keep: int = 1) -> WrittenBackup:

@@ -30,7 +30,7 @@ from lms_desktop.backup.writer import WrittenBackup, write_backup
 from lms_desktop.trust import backup_parts
 from lms_desktop.trust.manifest import chunk_hash
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
-from tests.support.backups import last_part
+from tests.support.recovery.backups import last_part
 
 
 def check_progress(done: int, total: int) -> None:

@@ -1,8 +1,7 @@
 """Run a benchmark: `python -m tests.bench NAME [--quick] [--against COMMIT] [--json FILE]`.
 
-NAME is a module in this package that defines `measure(quick: bool) -> Mapping[str,
-float]`. Metric names end in their unit. Results are printed as a table, and `--json` also writes them as one
-flat object.
+`MODULES` gives the module of each NAME, which defines `measure(quick: bool) -> Mapping[str, float]`. Metric
+names end in their unit. Results are printed as a table, and `--json` also writes them as one flat object.
 """
 
 import argparse
@@ -19,43 +18,44 @@ import zmq
 
 from tests.bench.against import PAIRS, PAIRS_QUICK, MeasurementError, compare, format_metric
 
-NAMES = (
-    "answers",
-    "app",
-    "attendance",
-    "attention",
-    "autograde",
-    "checking",
-    "cluster",
-    "computers_off",
-    "demo",
-    "exam",
-    "failover",
-    "gateway",
-    "grade_import",
-    "gradebook",
-    "indexing",
-    "languages",
-    "links",
-    "llm",
-    "llm_memory",
-    "paper",
-    "relevance",
-    "rush",
-    "safety",
-    "safety_languages",
-    "school_year",
-    "spelling",
-    "stalls",
-    "terms",
-    "typed_tests",
-    "upgrade",
-)
+MODULES = {
+    "answers": "tutor.answers",
+    "app": "startup.app",
+    "attendance": "classroom.attendance",
+    "attention": "classroom.attention",
+    "autograde": "classroom.autograde",
+    "checking": "tutor.checking",
+    "cluster": "cluster.cluster",
+    "computers_off": "cluster.computers_off",
+    "demo": "startup.demo",
+    "exam": "classroom.exam",
+    "failover": "cluster.failover",
+    "gateway": "web.gateway",
+    "grade_import": "classroom.grade_import",
+    "gradebook": "classroom.gradebook",
+    "indexing": "tutor.indexing",
+    "languages": "tutor.languages",
+    "links": "cluster.links",
+    "llm": "tutor.llm",
+    "llm_memory": "tutor.llm_memory",
+    "paper": "paper.paper",
+    "relevance": "tutor.relevance",
+    "rush": "cluster.rush",
+    "safety": "tutor.safety",
+    "safety_languages": "tutor.safety_languages",
+    "school_year": "school_year",
+    "spelling": "startup.spelling",
+    "stalls": "cluster.stalls",
+    "terms": "classroom.terms",
+    "typed_tests": "classroom.typed_tests",
+    "upgrade": "cluster.upgrade",
+}
+"""The module of each benchmark, relative to this package."""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__.splitlines()[0])
-    parser.add_argument("name", choices=NAMES)
+    parser.add_argument("name", choices=MODULES)
     parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
@@ -79,7 +79,7 @@ def main() -> int:
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="write the metrics as one flat JSON object")
     arguments = parser.parse_args()
-    module = importlib.import_module(f"tests.bench.{arguments.name}")
+    module = importlib.import_module(f"tests.bench.{MODULES[arguments.name]}")
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:

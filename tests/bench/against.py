@@ -118,7 +118,7 @@ def compare(name: str, commit: str, *options: str, pairs: int, python: str = sys
         MeasurementError: A run failed.
     """
     with baseline_worktree(commit) as baseline:
-        run_pair = _run_interleaved if _turns_script(name, ROOT).exists() else _run_pair
+        run_pair = _run_interleaved if _find_turns_script(name, ROOT) else _run_pair
         results: list[Pair] = []
         for number in range(1, pairs + 1):
             try:
@@ -184,8 +184,13 @@ def _next_turn(build: Path, process: subprocess.Popen[bytes], stderr: IO[bytes])
 
 def _turns_script(name: str, build: Path) -> Path:
     """Return the build's own turns script, or the current one if it has none."""
-    script = Path("tests", "bench", f"{name}_turns.py")
-    return (build if (build / script).exists() else ROOT) / script
+    script = _find_turns_script(name, build) or _find_turns_script(name, ROOT)
+    assert script is not None
+    return script
+
+
+def _find_turns_script(name: str, build: Path) -> Path | None:
+    return next(build.glob(f"tests/bench/**/{name}_turns.py"), None)
 
 
 @contextlib.contextmanager

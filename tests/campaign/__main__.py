@@ -17,7 +17,7 @@ from tests.campaign.lab import ViolationError
 from tests.campaign.run import Campaign
 from tests.campaign.schedule import FaultKind
 from tests.campaign.soak import SoakTest
-from tests.support.network import REQUIREMENTS, can_use_namespaces
+from tests.support.machines.network import REQUIREMENTS, can_use_namespaces
 
 
 def main() -> int:

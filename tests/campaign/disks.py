@@ -13,7 +13,7 @@ import sys
 import time
 from pathlib import Path
 
-from tests.support.network import execute
+from tests.support.machines.network import execute
 
 DISK_BYTES = 1_000_000_000
 MOUNT_OPTIONS = "commit=300,noauto_da_alloc"

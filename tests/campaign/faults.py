@@ -10,9 +10,9 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.node.transport import cluster_file
 from tests.campaign.machines import Machine
 from tests.campaign.schedule import CLOCK_SKEW_MS, CLUSTER_WIDE, LEADER, Fault, FaultKind
-from tests.support.link_delay import delayed
-from tests.support.network import DOWN, Network, Shape, pairs
-from tests.support.slow_disk import LOG_FILES, STALLED_MS
+from tests.support.machines.link_delay import delayed
+from tests.support.machines.network import DOWN, Network, Shape, pairs
+from tests.support.machines.slow_disk import LOG_FILES, STALLED_MS
 
 POLL_INTERVAL_S = 0.5
 DAMAGED_BYTES = 8192

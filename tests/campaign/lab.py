@@ -7,12 +7,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from lms_desktop.client.connection.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.machine import identity
@@ -26,7 +26,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import CurveKeys
 from tests.campaign.machines import Machine
-from tests.support.network import Network
+from tests.support.machines.network import Network
 
 PORT, FILES_PORT = 47400, 47401
 INITIAL_MACHINES = 3

@@ -6,12 +6,12 @@ import signal
 from dataclasses import dataclass
 from pathlib import Path
 
-from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
+from lms_desktop.client.connection.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
 from tests.node.launcher import node_command
-from tests.support.slow_disk import SlowDisk
-from tests.support.two_rooms import Computer
+from tests.support.machines.slow_disk import SlowDisk
+from tests.support.machines.two_rooms import Computer
 
 SNAPSHOT_INTERVAL = 100
 

@@ -29,8 +29,8 @@ from tests.campaign.machines import Machine
 from tests.campaign.schedule import SHAPED_LINKS, Fault, FaultKind, group_overlapping, plan_faults
 from tests.campaign.workload import LARGE_FILE_BYTES, SMALL_FILE_BYTES, RecordedSubmission, Workload
 from tests.e2e.lab import has_blob, read_single_file
-from tests.support.network import NamespaceNetwork, Network
-from tests.support.slow_disk import can_slow_disks
+from tests.support.machines.network import NamespaceNetwork, Network
+from tests.support.machines.slow_disk import can_slow_disks
 
 CLIENTS = 4
 REPLICATION_TIMEOUT_S = 60.0

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from lms_desktop.client.link import Event
+from lms_desktop.client.connection.link import Event
 from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.demo.school import SCHOOL
 from lms_desktop.protocol.local import ListMachines, StatusChanged
@@ -19,7 +19,7 @@ from tests.campaign.history import History
 from tests.campaign.lab import Lab, ViolationError
 from tests.campaign.machines import Machine
 from tests.campaign.workload import Workload
-from tests.support.network import Network
+from tests.support.machines.network import Network
 
 STORAGE_NODES, MACHINE_NAMES = 3, "ABCDEFG"
 STUDENTS, CLIENTS = 3, 2

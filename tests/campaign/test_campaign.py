@@ -15,7 +15,7 @@ from tests.campaign.schedule import (
     group_overlapping,
     plan_faults,
 )
-from tests.support.network import can_use_namespaces
+from tests.support.machines.network import can_use_namespaces
 
 FAULTS = 12
 PACE = 0.4

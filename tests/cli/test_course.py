@@ -10,9 +10,9 @@ from lms_desktop.cli.course import main
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.system.limited_process import ResourceLimits
-from tests.support.books import openstax_book
-from tests.support.course_exports import moodle_course, pack
-from tests.support.oatutor import small_collection
+from tests.support.files.books import openstax_book
+from tests.support.files.course_exports import moodle_course, pack
+from tests.support.files.oatutor import small_collection
 
 
 def test_inspect_reports_every_item(tmp_path: Path) -> None:

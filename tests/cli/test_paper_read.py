@@ -11,7 +11,15 @@ from PIL import Image, ImageDraw
 
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.cli.main import main
-from tests.support.paper import Mark, WrittenPage, image_file, render_pages, scan, scanner_pdf, write_copies
+from tests.support.paper.paper import (
+    Mark,
+    WrittenPage,
+    image_file,
+    render_pages,
+    scan,
+    scanner_pdf,
+    write_copies,
+)
 
 QUESTIONS = """
 Which is prime? {=7 ~8 ~9 ~10}

@@ -22,8 +22,8 @@ from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.records import delete_records, load_records, save_record
@@ -39,11 +39,11 @@ from lms_desktop.system import filesystem
 from tests.e2e.conftest import classroom as classroom
 from tests.e2e.conftest import lab as lab
 from tests.e2e.lab import COURSE, Classroom
-from tests.support.attendance import mark_lesson
-from tests.support.course_exports import canvas_course, pack
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.courses.attendance import mark_lesson
+from tests.support.files.course_exports import canvas_course, pack
+from tests.support.grades.rollover import class_lists, reach_last_day
 from tests.support.polling import eventually
-from tests.support.rollover import class_lists, reach_last_day
+from tests.support.recovery.orphans import abandoned_history, session_at
 from tests.support.shell import HEADER, IMPORT, ROSTER, Shell, read_csv
 
 LAUNCHER = """

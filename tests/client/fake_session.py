@@ -5,7 +5,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import GradeContent, OverrideContent
+from lms_desktop.client.keys.encryption import GradeContent, OverrideContent
 from lms_desktop.school.courses.overrides import Override, OverrideRow, list_overrides
 from lms_desktop.school.people.people import Role
 from lms_desktop.wire import decode, encode

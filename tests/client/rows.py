@@ -4,8 +4,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.school import deadlines
 from lms_desktop.school.submissions.submissions import SubmissionRow
 

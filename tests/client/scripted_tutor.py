@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import cast
 
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import ClientTimeouts
 from lms_desktop.client.errors import NodeRequestError, NodeUnreachableError
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import ClientTimeouts
 from lms_desktop.node.machine import identity
 from lms_desktop.protocol.local import (
     AskTutor,

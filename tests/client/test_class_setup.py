@@ -2,7 +2,7 @@
 
 import pytest
 
-from lms_desktop.client.class_setup import MAX_NAMES, plan_class_list
+from lms_desktop.client.class_setup.class_setup import MAX_NAMES, plan_class_list
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.school.people.people import AccountRow, Role
 

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 from typing import Any
 
-from lms_desktop.client.passphrase_policy import PASSPHRASE_CONDITIONS, needs_passphrase
+from lms_desktop.client.passphrases.passphrase_policy import PASSPHRASE_CONDITIONS, needs_passphrase
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.people.people import PersonAdd, PersonInvite, PersonSetActive, Role

@@ -7,7 +7,7 @@ import pytest
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines.setup import CreatedSchool
 from lms_desktop.client.session import Role
-from lms_desktop.client.signin import FirstSignIn
+from lms_desktop.client.signin.signin import FirstSignIn
 from lms_desktop.config import Provisioning, Seed
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lms_desktop.client.usernames import match_people, suggest_username
+from lms_desktop.client.signin.usernames import match_people, suggest_username
 from lms_desktop.school.people.people import PersonRow, Role
 
 PEOPLE = [

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.cli import demo
-from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError, DemoNode
 from lms_desktop.demo.school import DemoSchool

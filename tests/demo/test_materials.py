@@ -14,8 +14,8 @@ from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
-from tests.support.books import epub_book
-from tests.support.course_exports import moodle_course, pack
+from tests.support.files.books import epub_book
+from tests.support.files.course_exports import moodle_course, pack
 
 
 def write(folder: Path, *names: str) -> None:

@@ -20,6 +20,7 @@ from pypdf import PdfReader
 
 from lms_desktop.cli.demo_node import EXIT_REFUSED
 from lms_desktop.client.attendance.register import load_register, school_today
+from lms_desktop.client.connection.timeouts import INTERACTIVE
 from lms_desktop.client.courses.course import list_courses, load_course_details
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.terms import load_terms
@@ -27,11 +28,11 @@ from lms_desktop.client.coursework.links import find_linked_courses
 from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.script_questions import count_progress
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.script_questions import count_progress
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import list_course_threads
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people.people import filter_never_signed_in, list_accounts
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards.class_cards import CardState, load_card_sheet
@@ -41,7 +42,6 @@ from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.report_cards.wording import subject_grade
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.attention import AttentionTracker
-from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.clock import PastClock, read_clock
 from lms_desktop.demo.cluster import find_leader
 from lms_desktop.demo.content import (

@@ -18,8 +18,8 @@ from lms_desktop.assessment.annotations import Annotation, AnnotationColour, Ann
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.annotated_pdf import export_annotated_pdf
 from tests.documents import office_files
-from tests.support.images import blank_page_png
-from tests.support.pdf_text import page_texts
+from tests.support.files.images import blank_page_png
+from tests.support.files.pdf_text import page_texts
 
 mark = partial(Annotation, 1, 1, ("work",), "Omar")
 MARKS = (

@@ -34,7 +34,7 @@ from lms_desktop.documents.preview.messages import (
     TextRequest,
 )
 from lms_desktop.resources import resource
-from tests.support.images import HEIC
+from tests.support.files.images import HEIC
 
 
 def decode_file(name: str, data: bytes) -> OpenResult:

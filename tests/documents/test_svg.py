@@ -14,8 +14,8 @@ from lms_desktop.documents.preview.svg import MAX_SIDE, rasterize_svg
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.text.html_to_markdown import data_url_bytes, html_to_markdown
 from lms_desktop.text.svg import MAX_DEPTH, MAX_TAGS, SvgError, read_svg
-from tests.support.books import epub_book
-from tests.support.course_exports import pack, read_source
+from tests.support.files.books import epub_book
+from tests.support.files.course_exports import pack, read_source
 
 SQUARE = '<rect width="20" height="20"/>'
 GLYPHS = '<svg style="display: none"><defs><path id="glyph" d="M0 0H900V-600H0Z"/></defs></svg>'

@@ -13,11 +13,11 @@ from unittest.mock import patch
 from msgspec.structs import replace
 
 from lms_desktop.cli import verify
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import DemoNode

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses import course
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CatchUp, ListOutbox, OfflineFiles

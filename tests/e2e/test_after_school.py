@@ -8,12 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.audit.rejections import list_own_rejections
+from lms_desktop.client.connection.link import Event, committed_only
 from lms_desktop.client.courses import course, drafts, staff
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import list_revisions
-from lms_desktop.client.link import Event, committed_only
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import Assignment

@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from lms_desktop.client import signin
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import dashboard, signin
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses import course, extensions
-from lms_desktop.client.encryption import GRADE, GradeContent, encrypt_item
 from lms_desktop.client.errors import (
     CommandRejectedError,
     InvalidFileError,
@@ -18,15 +18,16 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.keys.encryption import GRADE, GradeContent, encrypt_item
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster import importer
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.courses import Course

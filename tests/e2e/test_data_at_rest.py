@@ -10,10 +10,11 @@ from pathlib import Path
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.files.preflight import inspect_file
-from lms_desktop.client.grading import comment_bank, returned_files
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -22,7 +23,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.school.courses.announcements import Announcement
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, temporary_classroom
-from tests.support.disk_scan import find_secrets, samples
+from tests.support.machines.disk_scan import find_secrets, samples
 from tests.support.polling import eventually
 
 STUDENT = NewPerson("quentin.quartz", "Quentin Quartz of 4b")

@@ -6,8 +6,8 @@ import os
 import pytest
 
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.autosaves.latest_values import put_value, read_values
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.latest_values import put_value, read_values
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import ValueAck
 from tests.e2e.lab import Classroom

@@ -9,7 +9,7 @@ import pytest
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.machines import machines
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_copyable_records, load_records
@@ -20,10 +20,11 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.workspaces.workspaces import RestoredKeys, WorkspaceCheckpoint
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.support.exam_attempts import wait_for_quorum
-from tests.support.orphans import abandoned_history
+from tests.support.courses.workspaces import save
 from tests.support.polling import eventually
-from tests.support.saved_work import (
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.recovery.orphans import abandoned_history
+from tests.support.recovery.saved_work import (
     TEXT,
     Events,
     Reader,
@@ -34,7 +35,6 @@ from tests.support.saved_work import (
     typed_answer,
     workspace_file,
 )
-from tests.support.workspaces import save
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from lms_desktop.system.subprocesses import subprocess_environment
 from tests.e2e.scenario import grading_steps, message_steps, relevance_steps, tutor_steps
 from tests.e2e.scenario.language_model import can_generate
 from tests.e2e.scenario.submission_steps import FIRST_FILE
-from tests.support import disk_scan
+from tests.support.machines import disk_scan
 
 pytestmark = pytest.mark.slow
 

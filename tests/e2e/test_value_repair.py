@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.latest_values import put_value, read_values
+from lms_desktop.client.autosaves.latest_values import put_value, read_values
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.records import upload_blob
@@ -22,8 +22,8 @@ from lms_desktop.protocol.latest_values import RepairValues
 from lms_desktop.protocol.local import CatchUp
 from tests.e2e.lab import Classroom, has_blob, sign_in
 from tests.e2e.value_writers import writer
-from tests.support.backups import back_up
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up
 from tests.support.timeouts import WAIT_S
 
 

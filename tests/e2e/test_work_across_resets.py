@@ -7,28 +7,28 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
+from lms_desktop.client.autosaves.latest_values import read_values
+from lms_desktop.client.autosaves.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import load_inbox
-from lms_desktop.client.latest_values import read_values
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.machines import machines
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.quizzes.collecting import choose_version, collect_attempts, load_attempt_histories
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER
-from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.latest_values.store import read_snapshot
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.latest_value import LatestValue
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.support.exam_attempts import begin, essay, wait_for_quorum
-from tests.support.exams import write_essay
+from tests.support.courses.workspaces import contents, save
 from tests.support.polling import eventually
-from tests.support.saved_work import Events, erase, open_answer, open_workspace
-from tests.support.workspaces import contents, save
+from tests.support.quizzes.exam_attempts import begin, essay, wait_for_quorum
+from tests.support.quizzes.exams import write_essay
+from tests.support.recovery.saved_work import Events, erase, open_answer, open_workspace
 
 
 @pytest.fixture

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
-from lms_desktop.client.latest_values import read_values
+from lms_desktop.client.autosaves.latest_values import read_values
+from lms_desktop.client.autosaves.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.quizzes.attempt import AttemptState, resume_attempt, start_attempt
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
-from lms_desktop.client.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.client.workspaces.presence import PresenceReporter, load_activity
 from lms_desktop.client.workspaces.storage import release_checkpointed
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -20,10 +20,11 @@ from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.deadlines import DAY
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, sign_in, submit_file
 from tests.node.launcher import node_command, set_clock
-from tests.support.course_items import archive_assignment
-from tests.support.exam_attempts import wait_for_quorum
-from tests.support.exams import open_exam
-from tests.support.saved_work import (
+from tests.support.courses.course_items import archive_assignment
+from tests.support.courses.workspaces import contents, save
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.quizzes.exams import open_exam
+from tests.support.recovery.saved_work import (
     TEXT,
     erase,
     open_answer,
@@ -34,7 +35,6 @@ from tests.support.saved_work import (
 )
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
-from tests.support.workspaces import contents, save
 
 TWELVE_YEARS = 12 * 365 * DAY
 

@@ -1,6 +1,6 @@
 """Writes test values to the latest-value store of real nodes."""
 
-from lms_desktop.client.latest_values import ValueWriter
+from lms_desktop.client.autosaves.latest_values import ValueWriter
 from lms_desktop.client.session import Session
 
 

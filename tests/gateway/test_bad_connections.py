@@ -7,6 +7,7 @@ from types import ModuleType
 
 import pytest
 
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses import announcements
 from lms_desktop.client.errors import IncompatibleNodeError, NodeUnreachableError
 from lms_desktop.client.home_access import gateway_client
@@ -14,7 +15,6 @@ from lms_desktop.client.home_access.devices import open_device_session
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.gateway import hub
 from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol.local import GetStatus

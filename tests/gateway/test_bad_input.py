@@ -9,12 +9,12 @@ import pytest
 from msgspec import Raw
 from msgspec.structs import replace
 
+from lms_desktop.client.connection.link import Event
 from lms_desktop.client.courses import course
 from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, answer_challenge, open_connection
 from lms_desktop.client.home_access.pairing import claim_pairing, offer_pairing
 from lms_desktop.client.home_access.settings import save_access_settings
-from lms_desktop.client.link import Event
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import end_sitting, start_sitting
 from lms_desktop.client.submissions import submit
@@ -42,10 +42,10 @@ from tests.gateway.support import (
     sample_site,
     write_work,
 )
-from tests.support.course_items import add_material
-from tests.support.devices import grant_device
-from tests.support.exams import open_exam
+from tests.support.courses.course_items import add_material
+from tests.support.people.devices import grant_device
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam
 
 
 async def sign_in(

@@ -29,13 +29,13 @@ from lms_desktop.client.discussions.topics import report_post, write_post
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.paper.print_runs import load_print_runs, save_print_run
 from lms_desktop.client.paper.scripts import load_script
@@ -91,15 +91,15 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
-from tests.support.course_items import add_material, archive_assignment, archive_material
-from tests.support.discussions import add_topic, topic_content
-from tests.support.exams import open_exam
-from tests.support.images import png
+from tests.support.courses.course_items import add_material, archive_assignment, archive_material
+from tests.support.courses.discussions import add_topic, topic_content
+from tests.support.files.images import png
+from tests.support.grades.report_cards import add_tutor_group, issue_all
+from tests.support.grades.terms import define_terms
+from tests.support.paper.returned_scripts import return_quiz, wait_for_sync
+from tests.support.paper.scripts import give_script, page_jpeg, upload_page
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all
-from tests.support.returned_scripts import return_quiz, wait_for_sync
-from tests.support.scripts import give_script, page_jpeg, upload_page
-from tests.support.terms import define_terms
+from tests.support.quizzes.exams import open_exam
 
 UNLIMITED = Rate(10**9, 1)
 SECRET = "Confidential"

@@ -20,7 +20,7 @@ from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import Home, connect_home, open_home, refusal_of, sample_site
-from tests.support.devices import grant_device
+from tests.support.people.devices import grant_device
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

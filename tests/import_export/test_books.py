@@ -8,8 +8,8 @@ from lms_desktop.import_export.courses.model import CourseFileError, CourseItem,
 from lms_desktop.school.limits import MAX_PAGE_LENGTH
 from lms_desktop.text.markdown import content_to_html
 from tests.import_export.course_models import Read, find, outline
-from tests.support.books import FORMULA, LICENCE, epub_book, openstax_book
-from tests.support.course_exports import Files, pack, read_source
+from tests.support.files.books import FORMULA, LICENCE, epub_book, openstax_book
+from tests.support.files.course_exports import Files, pack, read_source
 
 MATHML = FORMULA.replace("m:", "")
 

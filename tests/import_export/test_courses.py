@@ -16,7 +16,7 @@ from lms_desktop.school.courses.assignments import GradingType, SubmissionType, 
 from lms_desktop.school.limits import MAX_DRAFTS
 from lms_desktop.text.markdown import content_to_html
 from tests.import_export.course_models import Read, find, outline
-from tests.support.course_exports import (
+from tests.support.files.course_exports import (
     DUE_S,
     Files,
     MoodleBackup,

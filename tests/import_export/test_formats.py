@@ -6,7 +6,7 @@ import pytest
 
 from lms_desktop.import_export.courses.formats import is_export
 from lms_desktop.import_export.courses.model import CourseFileError
-from tests.support.course_exports import pack, read_source
+from tests.support.files.course_exports import pack, read_source
 
 
 @pytest.mark.parametrize(

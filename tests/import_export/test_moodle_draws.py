@@ -8,7 +8,7 @@ import pytest
 from lms_desktop.assessment.quiz import RandomDraw
 from lms_desktop.import_export.courses.model import CourseModel
 from tests.import_export.course_models import find
-from tests.support.course_exports import MoodleBackup, pack, quiz_slots, read_source, tags
+from tests.support.files.course_exports import MoodleBackup, pack, quiz_slots, read_source, tags
 
 EXPORTS = Path(__file__).parent / "exports"
 

@@ -13,8 +13,8 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, Numeric
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.reader import read_questions
-from tests.support.numeric_questions import HALF, METRES, check, number
-from tests.support.question_formats import only, percent, read, write_moodle_xml
+from tests.support.files.question_formats import only, percent, read, write_moodle_xml
+from tests.support.quizzes.numeric_questions import HALF, METRES, check, number
 
 EVERY_SETTING = number(
     "0.0450",

@@ -15,8 +15,8 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.courses.model import CourseFileError, CourseModel, CourseQuestion, ImportChoice
 from lms_desktop.import_export.courses.oatutor.collection import OATutorCollection
 from lms_desktop.import_export.courses.oatutor.files import MAX_FILE_BYTES, OATutorFiles
-from tests.support.course_exports import pack, png, read_source
-from tests.support.oatutor import ROOT, OATutorContent, hint, scaffold, small_collection, step
+from tests.support.files.course_exports import pack, png, read_source
+from tests.support.files.oatutor import ROOT, OATutorContent, hint, scaffold, small_collection, step
 
 Convert = Callable[..., CourseQuestion]
 

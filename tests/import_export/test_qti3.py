@@ -7,7 +7,7 @@ import pytest
 from lms_desktop.assessment.quiz import FixedQuestion, RandomDraw
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.questions.reader import read_questions
-from tests.support.course_exports import Files, pack, png, read_source
+from tests.support.files.course_exports import Files, pack, png, read_source
 
 ITEM = """<qti-assessment-item xmlns="http://www.imsglobal.org/xsd/imsqtiasi_v3p0" title="Q">
     <qti-response-declaration identifier="R" base-type="identifier" cardinality="single">

@@ -13,8 +13,8 @@ from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.import_export.questions.conversion import ConvertedItem
 from lms_desktop.import_export.questions.reader import read_package_questions, read_questions
-from tests.support.course_exports import png
-from tests.support.question_formats import canvas_item, only, percent, read
+from tests.support.files.course_exports import png
+from tests.support.files.question_formats import canvas_item, only, percent, read
 
 EXPORTS = Path(__file__).parent / "exports"
 SHOWS_CORRECT = '<displayfeedback linkrefid="correct"/>'

@@ -20,8 +20,8 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.courses.cartridge_writer import QUESTIONS_FILE, CartridgeWriter
 from lms_desktop.import_export.courses.model import MODEL_FILE, CourseItem, CourseModel, CourseQuestion, Kind
 from lms_desktop.school.quizzes.bank import QuizDraft
-from tests.support.course_exports import pack, read_source
-from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
+from tests.support.files.course_exports import pack, read_source
+from tests.support.quizzes.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
 QUIZ_FILE = "items/1.xml"
 

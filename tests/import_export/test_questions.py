@@ -21,8 +21,8 @@ from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.wire import encode
 from tests import quiz_conformance
 from tests.quiz_conformance import Displayed
-from tests.support.question_formats import canvas_item, only, percent, read, write_moodle_xml
-from tests.support.quiz_items import ITEMS, answers
+from tests.support.files.question_formats import canvas_item, only, percent, read, write_moodle_xml
+from tests.support.quizzes.quiz_items import ITEMS, answers
 
 EXPORTS = Path(__file__).parent / "exports"
 

@@ -10,8 +10,8 @@ from lms_desktop.text.content_roles import read_terms
 from lms_desktop.text.html_parser import parse_html
 from lms_desktop.text.markdown import content_to_html
 from tests.import_export.course_models import Read
-from tests.support.books import epub_book, openstax_book
-from tests.support.course_exports import Files, pack, png, read_source
+from tests.support.files.books import epub_book, openstax_book
+from tests.support.files.course_exports import Files, pack, png, read_source
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from lms_desktop.import_export.questions.gift import is_gift
 from lms_desktop.import_export.questions.reader import read_questions, read_typed_file
 from lms_desktop.import_export.questions.typed.items import TypedPart, read_typed_test
 from lms_desktop.import_export.questions.typed.sources import TypedSource
-from tests.support.typed_tests import PICTURE, SCIENCE_TEST, list_item, word_file, word_run, word_test
+from tests.support.files.typed_tests import PICTURE, SCIENCE_TEST, list_item, word_file, word_run, word_test
 
 GAS = "Which gas do leaves take in?"
 ORGAN = "Which organ pumps blood?"

@@ -9,7 +9,7 @@ from typing import Any
 
 import zmq.asyncio
 
-from lms_desktop.client.node_client import SOCKET_OPTIONS
+from lms_desktop.client.connection.node_client import SOCKET_OPTIONS
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.local import VERSION, Event, decode_frame

@@ -15,7 +15,7 @@ from lms_desktop.node.replication.maintenance import LogMaintenance
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
 from lms_desktop.trust.envelope import entry_head, payload_hash
-from tests.bench.opaque import OpaqueStateMachine
+from tests.bench.cluster.opaque import OpaqueStateMachine
 from tests.node.endpoints import Endpoint, connect_all, raise_failure
 from tests.support.polling import eventually
 

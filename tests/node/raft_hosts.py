@@ -12,7 +12,7 @@ from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
-from tests.bench.opaque import OpaqueStateMachine, chain_hash
+from tests.bench.cluster.opaque import OpaqueStateMachine, chain_hash
 from tests.node.endpoints import Endpoint, connect_all, raise_failure
 from tests.support.polling import eventually
 

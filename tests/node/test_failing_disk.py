@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.school.people.people import list_people
 from tests.e2e.lab import Classroom, new_assignment, temporary_classroom
 from tests.node.launcher import node_command
 from tests.support.async_tests import async_test
+from tests.support.machines.slow_disk import LOG_FILES, STALLED_MS, SlowDisk, can_slow_disks
 from tests.support.polling import eventually
-from tests.support.slow_disk import LOG_FILES, STALLED_MS, SlowDisk, can_slow_disks
 
 pytestmark = [
     pytest.mark.skipif(not can_slow_disks(), reason="needs Linux and a C compiler"),

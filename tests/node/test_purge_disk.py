@@ -19,7 +19,7 @@ from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
-from tests.support.disk_scan import find_secrets, samples
+from tests.support.machines.disk_scan import find_secrets, samples
 from tests.support.polling import until
 
 SECRETS = {

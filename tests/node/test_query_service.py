@@ -13,7 +13,7 @@ from typing import cast
 import pytest
 from msgspec import Raw
 
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.query_service import MAX_CURSORS, QueryService
 from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery

@@ -14,8 +14,8 @@ import pytest
 import zmq
 
 from lms_desktop import __version__
+from lms_desktop.client.connection.node_client import NodeClient, version_mismatch_notice
 from lms_desktop.client.errors import IncompatibleNodeError
-from lms_desktop.client.node_client import NodeClient, version_mismatch_notice
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.node.machine import identity
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
@@ -178,7 +178,7 @@ def as_nobody(data: Path) -> list[str]:
     script = f"""
 import asyncio, os, sys
 from pathlib import Path
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
 data = Path({str(data)!r})
 os.setgid({NOBODY}); os.setuid({NOBODY})
 link = NodeClient(data); link.start()

@@ -15,7 +15,7 @@ from lms_desktop.protocol.local import GetIdentity, JoinSchool
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.people import list_people
 from tests.node.processes import NodeProcess, ProcessCluster
-from tests.support.network import RoutedNetwork, can_use_namespaces, execute
+from tests.support.machines.network import RoutedNetwork, can_use_namespaces, execute
 from tests.support.polling import until
 
 pytestmark = pytest.mark.slow

@@ -20,8 +20,8 @@ from lms_desktop.protocol.consensus import Configuration, EntryType, HardState, 
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import run_steps
-from tests.support.backups import lose_sector
-from tests.support.migrations import ledger_migrations
+from tests.support.recovery.backups import lose_sector
+from tests.support.updates.migrations import ledger_migrations
 
 
 def store_school(folder: Path, *other_voters: Server) -> bytes:

@@ -15,17 +15,17 @@ from pathlib import Path
 import psutil
 from PySide6.QtWidgets import QApplication
 
-from lms_desktop.client import signin
 from lms_desktop.client.machines import backup, machines, setup
 from lms_desktop.client.people.people import add_person
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, SCHOOL, ZONE, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.packaging import tutor_sample
 from tests.packaging.booted_computer import STICK
-from tests.support.backups import back_up
 from tests.support.polling import eventually, until
+from tests.support.recovery.backups import back_up
 from tests.views.actor import Actor
 from tests.views.runner import Runner, running_loop
 

@@ -24,7 +24,7 @@ from lms_desktop.school.machines.machines import list_machines, list_tokens
 from tests.e2e.lab import Classroom, create_classroom, read_single_file, sign_in, submit_file
 from tests.node.launcher import node_command
 from tests.packaging.overlay_root import OverlayRoot
-from tests.support.guest_machines import boot as start_and_join
+from tests.support.machines.guest_machines import boot as start_and_join
 from tests.support.polling import eventually
 
 MOUNT_POINT = "/srv/keep"

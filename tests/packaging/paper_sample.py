@@ -10,7 +10,7 @@ import msgspec
 from pypdf import PdfReader
 
 from lms_desktop.assessment.paper.layout import PrintLayout
-from tests.support.paper import Mark, scan, scanner_pdf, write_copies
+from tests.support.paper.paper import Mark, scan, scanner_pdf, write_copies
 
 QUESTION = r"Which is equal to \\(\\sqrt\{\\frac\{x^2\}\{\\ce\{H2O\}\}\}\\)? {=a ~b ~c}"
 

@@ -38,8 +38,8 @@ from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
-from tests.support.course_exports import canvas_course, pack
-from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.support.files.course_exports import canvas_course, pack
+from tests.support.files.programs import EXPECTED_REPORT, write_class
 from tests.support.templates import Templates
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf

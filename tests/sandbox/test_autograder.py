@@ -10,7 +10,7 @@ from lms_desktop.cli.main import main
 from lms_desktop.sandbox.autograder import Autograder, score
 from lms_desktop.sandbox.messages import RunLimits
 from lms_desktop.sandbox.process import Sandbox
-from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.support.files.programs import EXPECTED_REPORT, write_class
 
 UNIT_TESTS = """
 import unittest, pytest

@@ -13,7 +13,7 @@ from lms_desktop.cli.main import main
 from lms_desktop.sandbox.autograder import Autograder, CaseResult, calibrate, score, score_range
 from lms_desktop.sandbox.importer import recognize_tests
 from lms_desktop.sandbox.process import Sandbox
-from tests.support.programs import write_files
+from tests.support.files.programs import write_files
 
 Files = Mapping[str, str | bytes]
 AREA = "def area(w, h): return w * h\n"

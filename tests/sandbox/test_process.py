@@ -17,7 +17,7 @@ from lms_desktop.sandbox import image
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import RunResult, Sandbox
 from lms_desktop.system.limited_process import ProcessCancelledError
-from tests.support.busy_cpu import busy_loops, needs_affinity
+from tests.support.machines.busy_cpu import busy_loops, needs_affinity
 
 
 def execute(sandbox: Sandbox, source: str, **options: Any) -> RunResult:

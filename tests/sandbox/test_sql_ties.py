@@ -11,7 +11,7 @@ from lms_desktop.cli.main import main
 from lms_desktop.sandbox.autograder import Autograder, CaseStatus, calibrate
 from lms_desktop.sandbox.messages import RunLimits
 from lms_desktop.sandbox.process import Sandbox
-from tests.support.programs import write_files
+from tests.support.files.programs import write_files
 
 SCHEMA = """
 CREATE TABLE student(name, score, house, age);

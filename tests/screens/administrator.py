@@ -47,8 +47,8 @@ from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.years.calendar_dialog import CalendarDialog
 from tests.screens.data_protection import retention_screens
-from tests.support.kits import SAMPLE_GRANTS, SAMPLE_KITS
-from tests.support.terms import three_terms
+from tests.support.grades.terms import three_terms
+from tests.support.people.kits import SAMPLE_GRANTS, SAMPLE_KITS
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page

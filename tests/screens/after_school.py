@@ -26,7 +26,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.status_bar import StatusMessage
-from tests.support.attendance import mark_lesson
+from tests.support.courses.attendance import mark_lesson
 from tests.views.barrier import wait_until_shown
 from tests.views.camera import Camera
 from tests.views.runner import visible_text

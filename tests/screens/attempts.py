@@ -7,7 +7,7 @@ from lms_desktop.client.quizzes.proctoring import end_sitting
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import open_exam, write_essay
+from tests.support.quizzes.exams import open_exam, write_essay
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

@@ -10,7 +10,7 @@ from lms_desktop.client.attendance.register import load_register, school_today
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.attendance import mark_lesson
+from tests.support.courses.attendance import mark_lesson
 from tests.views.camera import Camera
 from tests.views.school import current_page
 

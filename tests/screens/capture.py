@@ -26,17 +26,17 @@ os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 from msgspec.structs import replace
 from PySide6.QtGui import QAction
 
-from lms_desktop.client import dashboard as dashboard_api
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.home_access.pairing import Pairing
+from lms_desktop.client.overview import dashboard as dashboard_api
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.recovery_kit import build_kit_text
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import my_submissions as history_api
 from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.client.tutor.chat import state_from_exchange

@@ -7,7 +7,7 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.screen.page import Route
-from tests.support.discussions import topic_content
+from tests.support.courses.discussions import topic_content
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in
 

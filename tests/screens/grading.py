@@ -9,13 +9,14 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv
 from lms_desktop.client.grading.duplicates import DuplicateFile
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_revisions import GradeConflict
 from lms_desktop.client.grading.grading_list import GradingList, load_grading_list, open_submission
+from lms_desktop.client.grading.offline import bulk_download, grade_csv
+from lms_desktop.client.keys.encryption import FeedbackFiles, GradeContent
 from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.views.grade_changes.release_dialogs import RegradeDialog
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog

@@ -13,7 +13,7 @@ from lms_desktop.views.quizzes.bank.paste_questions import PasteQuestionsDialog
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.typed_tests import SCIENCE_TEST
+from tests.support.files.typed_tests import SCIENCE_TEST
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page

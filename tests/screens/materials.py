@@ -21,8 +21,8 @@ from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.course_exports import canvas_course, pack
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
+from tests.support.files.course_exports import canvas_course, pack
 from tests.views.camera import Camera
 from tests.views.school import open_window, sign_in
 

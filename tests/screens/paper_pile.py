@@ -18,8 +18,8 @@ from lms_desktop.school.paper.print_runs import SPARE
 from lms_desktop.views.paper.scripts_page import ScriptsPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.piles import add_paper_test, print_copies, read_as
-from tests.support.scripts import NO_CODE
+from tests.support.paper.piles import add_paper_test, print_copies, read_as
+from tests.support.paper.scripts import NO_CODE
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

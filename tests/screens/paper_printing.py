@@ -12,9 +12,9 @@ from lms_desktop.school.people.people import Role, list_people
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.paper_quizzes import publish_test
-from tests.support.quiz_items import ITEMS
-from tests.support.scripts import give_script
+from tests.support.paper.paper_quizzes import publish_test
+from tests.support.paper.scripts import give_script
+from tests.support.quizzes.quiz_items import ITEMS
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera, find_loaded_dialog
 from tests.views.school import current_page, open_session, open_window, sign_in

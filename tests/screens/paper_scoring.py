@@ -7,8 +7,8 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.support.quiz_items import sample_quiz
-from tests.support.quiz_scripts import publish_on_paper, scan_script
+from tests.support.paper.quiz_scripts import publish_on_paper, scan_script
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import open_session, open_window, sign_in

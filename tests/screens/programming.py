@@ -14,7 +14,7 @@ from lms_desktop.views.programming.run_dialog import RunDialog
 from lms_desktop.views.programming.suite_editor import SuiteDialog
 from lms_desktop.views.shell.window import AppWindow
 from tests.e2e.lab import submit_file
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.support.small_school.programming import SUBMISSIONS, seed_programming
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session

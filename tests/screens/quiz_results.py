@@ -4,8 +4,8 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.quizzes.publishing import load_quiz

@@ -23,8 +23,8 @@ from lms_desktop.views.report_cards.school_dialogs import CloseTermDialog, open_
 from lms_desktop.views.report_cards.subject_dialogs import CorrectGradeDialog
 from lms_desktop.views.screen.page import Route
 from tests.screens.years import year_screens
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.terms import define_terms
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.grades.terms import define_terms
 from tests.views.barrier import wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

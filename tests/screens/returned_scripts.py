@@ -5,7 +5,7 @@ from PySide6.QtWidgets import QPushButton
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
-from tests.support.returned_scripts import return_quiz
+from tests.support.paper.returned_scripts import return_quiz
 from tests.views.camera import Camera
 from tests.views.school import open_session, open_window, sign_in
 

@@ -11,8 +11,8 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
-from tests.support.script_grading import annotate, grade, release_all
-from tests.support.scripts import give_script, written_page_jpeg
+from tests.support.paper.script_grading import annotate, grade, release_all
+from tests.support.paper.scripts import give_script, written_page_jpeg
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

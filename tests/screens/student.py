@@ -11,8 +11,8 @@ from typing import Any
 from msgspec import structs
 from PySide6.QtWidgets import QDialog
 
-from lms_desktop.client.encryption import FeedbackFiles
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.keys.encryption import FeedbackFiles
 from lms_desktop.client.submissions import submit
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route

@@ -9,7 +9,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
 from tests.e2e.lab import submit_file
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

@@ -12,7 +12,7 @@ from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.submissions.submissions import Submission
 from tests.node.log_builder import Author, LogBuilder
-from tests.support import disk_scan
+from tests.support.machines import disk_scan
 
 
 class CourseFixture(LogBuilder):

@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, SignedAnswers
 from lms_desktop.client.quizzes.collecting import choose_version, collect_attempts, load_attempt_histories
@@ -31,8 +31,8 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import encode
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
 from tests.school.world import fake_encrypted_item
-from tests.support.exams import open_exam, write_essay
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam, write_essay
 from tests.support.templates import Templates
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from lms_desktop import wire
-from lms_desktop.client.encryption import GRADE, SUBMISSION, encryption_context
+from lms_desktop.client.keys.encryption import GRADE, SUBMISSION, encryption_context
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.ledger import integrity, ledger, signatures
 from lms_desktop.node.ledger.client_sessions import ClientSessions
@@ -49,8 +49,8 @@ from lms_desktop.wire import WireError
 from tests.node.blobs.files import temporary_store
 from tests.node.log_builder import Author, LedgerReplica
 from tests.security.helpers import CourseFixture, assert_scenario_fails, secrets_on_disk
-from tests.support import disk_scan
-from tests.support.encrypted_chunks import encrypt_chunks
+from tests.support.files.encrypted_chunks import encrypt_chunks
+from tests.support.machines import disk_scan
 
 
 @pytest.fixture(autouse=True)

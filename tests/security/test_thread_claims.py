@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop import wire
-from lms_desktop.client.encryption import EXCHANGE, POST, QUESTION, encryption_context
+from lms_desktop.client.keys.encryption import EXCHANGE, POST, QUESTION, encryption_context
 from lms_desktop.school.courses.courses import CourseSetStaff, KeyGeneration, StaffWrappedKey
 from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
 from lms_desktop.school.messages import threads

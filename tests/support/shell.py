@@ -14,7 +14,7 @@ import pytest
 from lms_desktop.cli.main import main
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.client.signin import open_invitation
+from lms_desktop.client.signin.signin import open_invitation
 from lms_desktop.system import filesystem
 from tests.e2e.lab import Classroom
 

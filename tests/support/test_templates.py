@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.people import people
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.school.people.people import list_keys_by_username
 from tests.support.templates import Template, Templates

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
-from lms_desktop.client.node_client import read_address
+from lms_desktop.client.connection.node_client import read_address
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.node.blobs.chunk_files import chunk_path
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.segment_files import SegmentDirectory

@@ -7,7 +7,7 @@ import psutil
 import pytest
 
 from lms_desktop.system.drives import external_disk, is_in_memory, is_on_own_disk
-from tests.support.drives import SHARED_MEMORY
+from tests.support.machines.drives import SHARED_MEMORY
 
 
 @pytest.mark.skipif(not SHARED_MEMORY.is_dir(), reason="needs a file system in memory")

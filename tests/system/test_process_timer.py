@@ -12,7 +12,7 @@ from lms_desktop.system import process_timer
 from lms_desktop.system.limited_process import ResourceLimits, ResourceMonitor
 from lms_desktop.system.process_timer import SAMPLE_INTERVAL_S, ProcessTimer
 from lms_desktop.system.subprocesses import run_subprocess, start_subprocess
-from tests.support.busy_cpu import busy_loops, needs_affinity
+from tests.support.machines.busy_cpu import busy_loops, needs_affinity
 from tests.support.polling import until
 
 LIMIT_S = 1.0

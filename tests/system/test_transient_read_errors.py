@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.node.backup import plan
 from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry
@@ -23,8 +23,8 @@ from lms_desktop.node.storage.segments import SegmentStore
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.tutor.ingest.extraction import ExtractedText, TextCache
-from tests.support.checkpoints import FakeNode, checkpoints_for
-from tests.support.fd_limit import no_descriptors
+from tests.support.machines.checkpoints import FakeNode, checkpoints_for
+from tests.support.machines.fd_limit import no_descriptors
 
 SECRET = bytes(32)
 

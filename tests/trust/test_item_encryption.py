@@ -17,7 +17,7 @@ from lms_desktop.trust.item_encryption import (
     wrap_item_key,
 )
 from lms_desktop.trust.primitives import EncryptionKey
-from tests.support.encrypted_chunks import encrypt_chunks
+from tests.support.files.encrypted_chunks import encrypt_chunks
 
 CONTEXT = EncryptionContext("submission", 10, 20, 3, bytes(16), 0)
 OTHER_CONTEXTS = [

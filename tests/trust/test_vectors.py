@@ -8,7 +8,7 @@ import json
 
 import pytest
 
-from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.trust import item_encryption, keyring
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import Genesis

@@ -7,7 +7,7 @@ import hashlib
 import json
 from pathlib import Path
 
-from lms_desktop.client.encryption import (
+from lms_desktop.client.keys.encryption import (
     ExchangeContent,
     FeedbackFiles,
     GradeContent,

@@ -12,7 +12,7 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.tutor.relevance.classifier import query_variants
 from lms_desktop.tutor.retrieval import reranker
 from lms_desktop.tutor.standalone import Trial, load_trial_course
-from tests.bench.answers import SAMPLE, judge
+from tests.bench.tutor.answers import SAMPLE, judge
 
 ROWS = list(csv.DictReader((SAMPLE / "questions.csv").read_text("utf-8").splitlines()))
 

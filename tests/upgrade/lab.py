@@ -18,7 +18,7 @@ from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.revisions import list_revisions
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from tests.e2e.lab import DAY_MS, HOUR_MS, WAIT_S, Classroom, new_assignment, sign_in, submit_file
-from tests.support.gradebook import paste, release, set_scheme
+from tests.support.grades.gradebook import paste, release, set_scheme
 from tests.support.polling import eventually
 from tests.upgrade.new_app import Desk
 from tests.upgrade.next_release import NEXT_RULES, NEXT_VERSION, Release

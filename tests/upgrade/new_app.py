@@ -13,22 +13,22 @@ from unittest.mock import patch
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
-from lms_desktop.client import signin
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.courses.course import add_assignment, get_assignment
 from lms_desktop.client.errors import CommandRejectedError, FeatureUnavailableError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.submit import wait_for_submission
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.school.deadlines import DAY
-from tests.support.exam_attempts import essay
-from tests.support.exams import open_exam, write_essay
 from tests.support.fast_kdf import derive_quickly, use_kdf
+from tests.support.quizzes.exam_attempts import essay
+from tests.support.quizzes.exams import open_exam, write_essay
 
 
 class Desk(NamedTuple):
@@ -121,7 +121,7 @@ async def send_without_asking(desk: Desk) -> list[int]:
     async with _signed_in(desk) as session:
         with (
             patch.object(session, "supports"),
-            patch("lms_desktop.client.encryption.required_version", return_value=1),
+            patch("lms_desktop.client.keys.encryption.required_version", return_value=1),
         ):
             for use in (_use_field, _use_record_type, _use_command):
                 try:

@@ -20,9 +20,9 @@ from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
@@ -30,7 +30,7 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, HOUR
 from tests.e2e.lab import Classroom, create_classroom, submit_file
-from tests.support.quiz_items import answers
+from tests.support.quizzes.quiz_items import answers
 from tests.support.templates import Template
 from tests.upgrade.golden.release import GoldenSchool
 

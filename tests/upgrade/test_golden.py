@@ -28,8 +28,8 @@ from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import read_single_file
-from tests.support.backups import restore_latest
 from tests.support.polling import eventually
+from tests.support.recovery.backups import restore_latest
 from tests.upgrade.golden.opening import another_computer, assert_exports, unpack
 from tests.upgrade.golden.release import (
     ARCHIVE_FILE,

@@ -12,9 +12,9 @@ import pytest
 
 from lms_desktop import __version__
 from lms_desktop.cli import admin
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.client.machines.diagnostics import Health
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node import upgrade
@@ -39,7 +39,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
 from tests.node.in_process import VOTERS, SeededSchool, in_process_cluster
 from tests.node.log_builder import dump_tables
-from tests.support.migrations import ledger_migrations
+from tests.support.updates.migrations import ledger_migrations
 
 PREVIOUS = "0.0.9"
 STATE = HardState(term=7, commit=150)

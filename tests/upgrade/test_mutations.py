@@ -30,7 +30,7 @@ FAULTS = {
     "changed shuffle": ("assessment/shuffling.py", VECTORS, "enumerate(values)", "enumerate(values, 1)"),
     "changed seed": ("trust/quizzes.py", VECTORS, "((student, number))", "((number, student))"),
     "update rescores": (
-        "client/grading/quiz_scoring.py",
+        "client/grading/quizzes/quiz_scoring.py",
         "upgrade/test_rescoring.py",
         "kept |= scores",
         "pass",

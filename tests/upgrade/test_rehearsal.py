@@ -27,11 +27,11 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e import lab
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.support.async_tests import async_test
-from tests.support.exam_attempts import essay, texts
-from tests.support.exams import open_exam, write_essay
-from tests.support.gradebook import percents
-from tests.support.guest_machines import wipe
+from tests.support.grades.gradebook import percents
+from tests.support.machines.guest_machines import wipe
 from tests.support.polling import eventually
+from tests.support.quizzes.exam_attempts import essay, texts
+from tests.support.quizzes.exams import open_exam, write_essay
 from tests.support.templates import Templates
 from tests.upgrade import new_app
 from tests.upgrade.lab import (

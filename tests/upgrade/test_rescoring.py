@@ -17,14 +17,15 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading import grade_drafts, quiz_scoring
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading import grade_drafts
 from lms_desktop.client.grading.grading_list import GradingList, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.quizzes import quiz_scoring
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes import collecting, proctoring, publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.review import load_own_review

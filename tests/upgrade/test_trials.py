@@ -17,9 +17,9 @@ from tests.e2e.lab import Classroom, classroom_template, copy_classroom, create_
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.launcher import node_command
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_latest
-from tests.support.gradebook import percents
-from tests.support.guest_machines import wipe
+from tests.support.grades.gradebook import percents
+from tests.support.machines.guest_machines import wipe
+from tests.support.recovery.backups import back_up, restore_latest
 from tests.support.templates import Templates
 from tests.upgrade import new_app
 from tests.upgrade.lab import (

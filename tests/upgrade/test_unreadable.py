@@ -13,16 +13,16 @@ from lms_desktop import wire
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client import synced_autosaves
+from lms_desktop.client.autosaves import synced_autosaves
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.drafts import list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.errors import FileWriteError, UpdateRequiredError
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import (
@@ -40,9 +40,9 @@ from lms_desktop.school.records import RecordContent
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.wire import Since
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
-from tests.support.newer_app import newer_app
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.support.templates import Templates
+from tests.support.updates.newer_app import newer_app
 
 
 @pytest.fixture

@@ -42,13 +42,13 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, Numeric
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, from_local, to_local
 from lms_desktop.school.gradebook.terms import SchoolTerm
-from tests.support.answer_pages import scanned_page
-from tests.support.quiz_items import ITEMS, answers, sample_quiz
+from tests.support.paper.answer_pages import scanned_page
+from tests.support.quizzes.quiz_items import ITEMS, answers, sample_quiz
 from tests.upgrade.vectors import Answer, Attempts, Draw, Inputs, PaperScript, RubricGrade, Total, Work
 
 Named = Iterator[tuple[str, Inputs]]

@@ -18,7 +18,6 @@ from lms_desktop.assessment.paper.responses import BubbleDecision, read_answers
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizContent, QuizSettings
 from lms_desktop.assessment.term_totals import IssuedTotal
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.book import (
     Gradebook,
     GradebookCell,
@@ -28,6 +27,7 @@ from lms_desktop.client.gradebook.book import (
     calculate_line,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.publishing import QuestionSet
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow

@@ -55,7 +55,7 @@ from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.waiting_changes import WaitingChangesDialog
 from lms_desktop.views.submissions.sync_status import SyncStatusDialog
 from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
-from tests.support.kits import SAMPLE_GRANTS, SAMPLE_KITS
+from tests.support.people.kits import SAMPLE_GRANTS, SAMPLE_KITS
 from tests.views.actor import Actor
 from tests.views.sample_courses import load_course
 

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import due_in_days
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course

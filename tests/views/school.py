@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters

@@ -5,10 +5,10 @@ from collections.abc import Callable
 import pytest
 from PySide6.QtWidgets import QTextEdit
 
-from lms_desktop.client import inbox
 from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.overview import inbox
 from lms_desktop.demo.school import STUDENTS
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.views.coursework.tabs import Tab

@@ -7,8 +7,8 @@ from pathlib import Path
 import icalendar
 import pytest
 
-from lms_desktop.client.calendar import load_calendar, to_icalendar
 from lms_desktop.client.courses.extensions import grant_extension, set_exemption
+from lms_desktop.client.overview.calendar import load_calendar, to_icalendar
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.deadlines import DAY, to_local
 from lms_desktop.views.calendar import CalendarButton, CalendarPage

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client import class_setup, dashboard
+from lms_desktop.client.class_setup import class_setup
 from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers

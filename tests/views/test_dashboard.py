@@ -3,10 +3,10 @@
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.own_grades import load_own_grades, status_badge
+from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.school.courses.assignments import Assignment
@@ -15,8 +15,8 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
 from lms_desktop.views.widgets.theme import course_role
-from tests.support.exams import open_exam
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.school import open_session
 

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QApplication, QFileDialog
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import TutorRequest
 from lms_desktop.demo.launcher import tour

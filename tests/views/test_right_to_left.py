@@ -36,9 +36,9 @@ from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Table
 from lms_desktop.views.widgets.theme import style_sheet, theme
-from tests.support.arabic import PAGE, TABLE, TITLE
-from tests.support.course_items import add_material
-from tests.support.quiz_items import answers
+from tests.support.courses.course_items import add_material
+from tests.support.files.arabic import PAGE, TABLE, TITLE
+from tests.support.quizzes.quiz_items import answers
 from tests.views.actor import Actor
 from tests.views.sample_courses import load_course
 

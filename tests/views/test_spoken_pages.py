@@ -6,8 +6,8 @@ from PySide6.QtTest import QTest
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.reading_order import tab_order
-from tests.support.exams import open_exam
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import spoken_at
 from tests.views.actor import Actor
 from tests.views.gradebook_page import omar, select

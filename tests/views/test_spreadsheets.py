@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QApplication
 
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.screen.page import Route
-from tests.support.workbooks import write_workbook
+from tests.support.files.workbooks import write_workbook
 from tests.views.accessibility import find_label_problems
 from tests.views.gradebook_page import mia, omar, select
 from tests.views.sheets import HEADING_BOX, ROW_BOX, choose_role, click_box

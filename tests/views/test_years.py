@@ -3,7 +3,7 @@
 from lms_desktop.client.cohorts.cohorts import load_cohorts
 from lms_desktop.client.courses.years import load_years
 from lms_desktop.views.screen.page import Route
-from tests.support.terms import define_terms
+from tests.support.grades.terms import define_terms
 
 
 def test_a_school_prepares_the_next_year_and_finishes_this_one(open_app) -> None:

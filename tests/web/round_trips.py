@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.client.link import Link
+from lms_desktop.client.connection.link import Link
 from lms_desktop.protocol.rpc import Request
 
 TURNS_UNTIL_IDLE = 100

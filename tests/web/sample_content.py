@@ -9,7 +9,7 @@ from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.courses.drafts import publish, validate_files
 from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages.sending import message_students
 from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.school.courses.announcements import Announcement
@@ -17,10 +17,10 @@ from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, submit_file
-from tests.support.discussions import add_topic
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.courses.discussions import add_topic
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.grades.terms import define_terms
 from tests.support.small_school.rubric import grade_sample
-from tests.support.terms import define_terms
 
 SECRETS = (
     "A clear trace",  # feedback

@@ -14,17 +14,17 @@ from PIL import Image
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.home_access.pairing import offer_pairing
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.web.photos import MAX_PIXELS
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
-from tests.support.discussions import topic_content
+from tests.support.courses.discussions import topic_content
 from tests.web.photos import camera_photo, count_bars
 from tests.web.static_host import static_host
 from tests.web.webdriver import Browser, open_firefox, open_webkit

@@ -21,7 +21,7 @@ from lms_desktop.gateway.precompile import Precompiler, find_nodejs
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.web.chromium import open_phone, wait_for_status
 
 ROOT = Path(__file__).parents[2]

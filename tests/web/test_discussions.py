@@ -14,10 +14,10 @@ from lms_desktop.client.discussions import moderation
 from lms_desktop.client.discussions.topics import load_discussion, prepare_post, write_post
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.home_access.pairing import offer_pairing
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.discussions.listing import POSTS_PER_PAGE, list_unread_topic_replies
@@ -25,7 +25,7 @@ from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.web.elements import call
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
-from tests.support.discussions import add_topic, texts, topic_content
+from tests.support.courses.discussions import add_topic, texts, topic_content
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap, wait_until_cached
 from tests.web.phone import Phone, with_phone

@@ -16,8 +16,8 @@ from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.courses.submission_list import describe_due_date_change, load_submission_list
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading import bulk_download, grade_csv
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.grading.offline import bulk_download, grade_csv
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.submissions import my_submissions, receipts, submit
 from lms_desktop.protocol.local import GetReceipt
 from lms_desktop.school.courses.assignments import Assignment
@@ -26,7 +26,7 @@ from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import Classroom, new_assignment
-from tests.support.pdf_text import page_text
+from tests.support.files.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.web.phone import ESSAY, Phone, with_phone
 from tests.web.tab import Tab

@@ -17,7 +17,7 @@ from lms_desktop.web.file_cache import MAX_CACHE_BYTES, FileCache, FileListing, 
 from lms_desktop.web.screens import shell
 from lms_desktop.web.screens.files import FileReader, FilesAddress, Origin
 from tests.e2e.lab import Classroom
-from tests.support.course_items import add_material, archive_assignment
+from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.web.phone import MemoryStorage, Phone, with_phone
 from tests.web.sample_content import add_image, add_worksheet

@@ -13,7 +13,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
-from tests.support.arabic import PAGE, TITLE
+from tests.support.files.arabic import PAGE, TITLE
 from tests.web.chromium import open_phone, tap, wait_until_cached
 
 LEFT_EDGE = """(word) => {

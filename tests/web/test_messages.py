@@ -8,7 +8,7 @@ from lms_desktop.client.messages import sending, threads
 from lms_desktop.web.elements import call
 from lms_desktop.web.screens import messages
 from tests.e2e.lab import Classroom
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
 from tests.web.phone import Phone, with_phone
 from tests.web.tab import Tab, go_offline, lose_confirmation

@@ -8,8 +8,8 @@ from playwright.async_api import expect
 from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
@@ -24,7 +24,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, enable_gateway
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap
 from tests.web.photos import plain_photo

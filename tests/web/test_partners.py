@@ -5,7 +5,7 @@ from pathlib import Path
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
 from tests.e2e.lab import Classroom
-from tests.support.partners import submit_pair_work
+from tests.support.grades.partners import submit_pair_work
 from tests.web.phone import Phone, with_phone
 from tests.web.tab import Tab
 

@@ -7,9 +7,9 @@ from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
 from lms_desktop.web.screens import report_cards
 from tests.e2e.lab import Classroom
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.grades.terms import define_terms
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.terms import define_terms
 from tests.web.phone import Phone, with_phone
 from tests.web.tab import Tab
 

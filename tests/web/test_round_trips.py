@@ -3,12 +3,12 @@
 from pathlib import Path
 
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages import threads
 from lms_desktop.web.screens import discussions, grades, shell
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
-from tests.support.discussions import add_topic
+from tests.support.courses.discussions import add_topic
 from tests.support.small_school.rubric import grade_sample
 from tests.web.phone import Phone, with_phone
 from tests.web.round_trips import count_round_trips

@@ -23,9 +23,9 @@ from lms_desktop.web.elements import Element, card, h, screen, storable
 from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import DAY_MS, Classroom
-from tests.support.course_items import add_material, archive_assignment
-from tests.support.exams import open_exam
+from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam
 from tests.web.phone import ESSAY, MemoryStorage, Phone, with_phone
 from tests.web.sample_content import SECRETS, add_essay, plant_secrets
 from tests.web.tab import Tab

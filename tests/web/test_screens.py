@@ -11,9 +11,9 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.returned_files import upload_returned_files
+from lms_desktop.client.grading.offline.returned_files import upload_returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.school.courses.announcements import Announcement
@@ -26,8 +26,8 @@ from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
-from tests.support.course_items import add_material, archive_assignment
-from tests.support.paper_quizzes import publish_test
+from tests.support.courses.course_items import add_material, archive_assignment
+from tests.support.paper.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
 from tests.tutor.languages import HINDI_LESSON

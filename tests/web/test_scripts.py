@@ -15,7 +15,7 @@ from lms_desktop.assessment.items import option_letter
 from lms_desktop.client.courses.course import unenrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading import regrade_requests
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.paper.scripts import save_script, set_absent
 from lms_desktop.client.records import release_with_grades
@@ -23,8 +23,8 @@ from lms_desktop.school.paper.scripts import Script
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
-from tests.support.quiz_scripts import find_answer
-from tests.support.returned_scripts import (
+from tests.support.paper.quiz_scripts import find_answer
+from tests.support.paper.returned_scripts import (
     COMMENT,
     add_paper_assignment,
     pin_comment,
@@ -32,7 +32,7 @@ from tests.support.returned_scripts import (
     return_quiz,
     wait_for_sync,
 )
-from tests.support.scripts import give_script, page_jpeg, upload_page
+from tests.support.paper.scripts import give_script, page_jpeg, upload_page
 from tests.web.chromium import open_phone, see, tap
 from tests.web.phone import Phone, with_phone
 from tests.web.round_trips import count_round_trips

@@ -9,8 +9,8 @@ from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.lab import Classroom
-from tests.support.gradebook import paste, release
-from tests.support.terms import define_terms
+from tests.support.grades.gradebook import paste, release
+from tests.support.grades.terms import define_terms
 from tests.web.phone import Phone, with_phone
 
 

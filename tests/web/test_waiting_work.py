@@ -21,7 +21,7 @@ from lms_desktop.trust.receipts import ArrivalProof
 from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
 from tests.web.phone import ESSAY, SCAN, Phone, failure, with_phone
 from tests.web.stranded_work import list_rejected, strand_work

@@ -18,11 +18,11 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.machines import machines
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.nodes import DemoNode, release_ports, reserve_ports
 from lms_desktop.demo.school import DemoSchool
@@ -34,9 +34,9 @@ from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
-from tests.support.gradebook import percents
+from tests.support.files.programs import EXPECTED_REPORT, write_class
+from tests.support.grades.gradebook import percents
 from tests.support.polling import eventually, until
-from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.upgrade.installed import assert_has_only, assert_school_is_updated, fill_school
 from tests.upgrade.lab import TOTAL, grade_late_work

@@ -6,7 +6,7 @@ page and laptops, which can be at home, never report.
 
 from typing import Final
 
-from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.session import Session
 from lms_desktop.school.machines.machines import list_laptops
 

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries

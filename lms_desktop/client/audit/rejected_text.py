@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from lms_desktop.client.encryption import PostContent, QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.keys.encryption import PostContent, QuestionContent
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommand

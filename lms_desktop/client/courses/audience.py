@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.courses.extensions import send_overrides
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.keys.encryption import OverrideContent
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import MemberRow, list_members

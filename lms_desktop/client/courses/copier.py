@@ -26,7 +26,7 @@ from lms_desktop.client.courses.dates import shift_optional
 from lms_desktop.client.courses.drafts import Content, Draft, copy_as_draft, publish
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.records import LoadedRecord, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _

@@ -23,9 +23,9 @@ from lms_desktop.client.courses.drafts import (
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
 from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses

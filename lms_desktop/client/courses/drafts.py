@@ -17,7 +17,6 @@ from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.placement import Placement, reserve
 from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.versions import list_revisions
-from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -28,6 +27,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
+from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm

@@ -8,14 +8,14 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides
-from lms_desktop.client.encryption import (
+from lms_desktop.client.errors import EditConflictError, InvalidInputError
+from lms_desktop.client.keys.encryption import (
     DEFERRED_RECIPIENT,
     OVERRIDE,
     OverrideContent,
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses import assignments

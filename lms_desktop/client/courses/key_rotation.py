@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (

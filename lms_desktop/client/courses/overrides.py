@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.keys.encryption import OverrideContent
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.course import get_course, load_kit_recipient
 from lms_desktop.client.courses.key_rotation import load_group_predecessor, load_next_number
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import (

@@ -10,9 +10,9 @@ import time
 from collections.abc import Collection
 from typing import Final
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import GetEnvelope, ListOutbox, OutboxItem

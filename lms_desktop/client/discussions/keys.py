@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from lms_desktop.client.encryption import encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
+from lms_desktop.client.keys.encryption import encrypt_item, encryption_context
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.discussions.keys import TopicKeyContent, TopicKeyRow

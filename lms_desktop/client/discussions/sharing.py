@@ -14,13 +14,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.key_rotation import is_key_safe
 from lms_desktop.client.courses.overrides import Overrides, load_overrides
 from lms_desktop.client.discussions.keys import TopicKey, TopicKeyring
-from lms_desktop.client.encryption import Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.link import reads_committed
+from lms_desktop.client.keys.encryption import Recipient, encrypt_item, encryption_context
 from lms_desktop.client.records import group_recipients
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _

@@ -11,9 +11,9 @@ from functools import partial
 from itertools import accumulate, chain
 from typing import Protocol
 
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import CannotDecryptError, InvalidFileError, NodeRequestError, file_read_error
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
     YEAR_ARCHIVED,

@@ -14,12 +14,12 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides, resolve_effective
 from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.courses.versions import list_revisions
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradeMark
 from lms_desktop.client.gradebook.loading import manual_mark
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import decrypt_records, load_records
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import Score

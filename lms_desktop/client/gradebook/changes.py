@@ -14,7 +14,6 @@ from msgspec import structs
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.assessment.totals import Treatment
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.book import (
     Gradebook,
     GradebookCell,
@@ -27,6 +26,7 @@ from lms_desktop.client.gradebook.explanation import format_percent, format_term
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _

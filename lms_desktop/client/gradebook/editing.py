@@ -10,17 +10,17 @@ from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.batch import RowErrors, save_in_batches
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import set_exemption
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.gradebook.settings import fold_scale_label
-from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER
 from lms_desktop.client.grading.grade_drafts import EnteredGrade, save_grade_drafts
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import (
     load_records,
     release_records,

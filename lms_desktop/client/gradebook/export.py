@@ -24,7 +24,7 @@ from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, Gradeboo
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.false_zeros import describe_false_zeros, require_no_false_zeros
 from lms_desktop.client.gradebook.terms import describe_period, term_name
-from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
+from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, decimal_separator
 

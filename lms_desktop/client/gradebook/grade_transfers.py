@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.totals import Treatment
 from lms_desktop.client.courses.extensions import set_exemption
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem, GradeMark
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import ReleaseLine, ReleasePreview, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.release.grade_release import ReleaseLine, ReleasePreview, release_grades
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, release_records, save_record
 from lms_desktop.client.session import Session, WriteResult

@@ -18,7 +18,6 @@ from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.courses.years import holidays_of, load_course_years, terms_of
-from lms_desktop.client.encryption import C, GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import (
@@ -34,6 +33,7 @@ from lms_desktop.client.gradebook.issued_totals import load_issued_totals
 from lms_desktop.client.gradebook.terms import select_course_terms
 from lms_desktop.client.grading.grading_list import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
+from lms_desktop.client.keys.encryption import C, GradeContent
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.statuses import grade_result

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.client.gradebook.quiz_changes import preview_rescorings
-from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults, QuizScorer
 from lms_desktop.client.session import Session
 from lms_desktop.locales import Locale
 from lms_desktop.school.courses.assignments import list_assignments

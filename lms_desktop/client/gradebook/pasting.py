@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, parse_edit, parse_mark
-from lms_desktop.client.grading.grade_sheets import (
+from lms_desktop.client.grading.offline.grade_sheets import (
     GradeSheetMatcher,
     RosterIds,
     StudentRow,

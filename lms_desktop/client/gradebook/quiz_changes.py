@@ -6,11 +6,11 @@ The cause can be a corrected answer key, a withdrawn question, new settings or a
 import asyncio
 from collections.abc import Iterable
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.changes import GradeChange, preview_changes, set_grades
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 

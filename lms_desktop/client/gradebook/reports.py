@@ -6,6 +6,7 @@ import io
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.exports import remember_export
@@ -21,7 +22,6 @@ from lms_desktop.client.gradebook.explanation import (
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros, require_no_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.terms import describe_period, narrow_to_term
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.locales import printout_language

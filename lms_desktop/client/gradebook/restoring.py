@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from lms_desktop.client.encryption import GradeContent, OverrideContent
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.loading import manual_mark
+from lms_desktop.client.keys.encryption import GradeContent, OverrideContent
 from lms_desktop.client.recovery.lost_changes import LostChange
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import Score

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import GRADE, GradeContent
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GRADE, GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.wire import Record
 

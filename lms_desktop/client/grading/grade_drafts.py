@@ -17,7 +17,6 @@ from msgspec.structs import replace
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.client.batch import BatchWrite, RowErrors, save_in_batches, send_all, send_rows
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.encryption import GRADE, FeedbackFiles, GradeContent, Recipient, encrypt_item
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grade_autosaves import (
     SavedGradeForm,
@@ -31,6 +30,7 @@ from lms_desktop.client.grading.grading_list import GradingList, GradingRow, loa
 from lms_desktop.client.grading.points import check_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GRADE, FeedbackFiles, GradeContent, Recipient, encrypt_item
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState

@@ -9,9 +9,6 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.encryption import (
-    GradeContent,
-)
 from lms_desktop.client.errors import (
     CannotDecryptError,
 )
@@ -23,6 +20,9 @@ from lms_desktop.client.grading.grade_autosaves import (
 from lms_desktop.client.grading.rubric_scores import (
     manual_part,
     rescore_grade,
+)
+from lms_desktop.client.keys.encryption import (
+    GradeContent,
 )
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade

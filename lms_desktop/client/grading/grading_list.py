@@ -27,7 +27,6 @@ from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.generated_files import classify_paths
@@ -39,8 +38,9 @@ from lms_desktop.client.grading.grade_autosaves import (
 from lms_desktop.client.grading.grade_revisions import grade_or_blank
 from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, load_rubric, rescore_grade
-from lms_desktop.client.grading.script_status import ScriptStatus, load_script_statuses
+from lms_desktop.client.grading.scripts.script_status import ScriptStatus, load_script_statuses
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import SUBMISSION, GradeContent, SubmissionContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.statuses import awaits_marks, grade_result
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list

@@ -1,9 +1,9 @@
 """Confirms and removes partners. `grade_drafts.copy_grades_to_partners` keeps their drafts up to date."""
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grade_drafts import copy_grades_to_partners, lock_grade, send_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.partners import PartnerDecide

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import LoadedRecord, load_records, save_record
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _, ngettext

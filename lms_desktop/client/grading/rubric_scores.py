@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, rescore
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.drafts import list_drafts
-from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment, list_assignments

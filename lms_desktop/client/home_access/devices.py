@@ -10,11 +10,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
-from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, Session, WriteResult
-from lms_desktop.client.signin import load_school
+from lms_desktop.client.signin.signin import load_school
 from lms_desktop.i18n import _
 from lms_desktop.protocol.pairing import GetDeviceUse
 from lms_desktop.school.courses.courses import list_courses, list_staff_keys

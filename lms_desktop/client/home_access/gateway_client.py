@@ -17,14 +17,7 @@ from typing import Any, Final, Protocol, cast
 from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import sleep_unless
-from lms_desktop.client.errors import (
-    ClientError,
-    IncompatibleNodeError,
-    NodeRequestError,
-    NodeUnreachableError,
-)
-from lms_desktop.client.home_access.pairing import claim_pairing
-from lms_desktop.client.link import (
+from lms_desktop.client.connection.link import (
     MAX_CALLS_IN_FLIGHT,
     ConnectionChanged,
     Link,
@@ -32,7 +25,14 @@ from lms_desktop.client.link import (
     decode_reply,
     versions_overlap,
 )
-from lms_desktop.client.timeouts import REMOTE, ClientTimeouts
+from lms_desktop.client.connection.timeouts import REMOTE, ClientTimeouts
+from lms_desktop.client.errors import (
+    ClientError,
+    IncompatibleNodeError,
+    NodeRequestError,
+    NodeUnreachableError,
+)
+from lms_desktop.client.home_access.pairing import claim_pairing
 from lms_desktop.errors import earlier_version_hint
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import (

@@ -7,10 +7,10 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.link import Link
 from lms_desktop.client.machines.updates import UpdateProgress, load_update_progress
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed

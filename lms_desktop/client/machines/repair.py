@@ -19,10 +19,10 @@ from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader
 from lms_desktop.backup.reader import BackupReader
 from lms_desktop.backup.year_archive import find_archive_copies
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, SignInError
 from lms_desktop.client.formatting import normalize_username
-from lms_desktop.client.key_unlock import select_account, unwrap_keys
-from lms_desktop.client.link import Link
+from lms_desktop.client.keys.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.machines.repair_summary import (
     DAMAGED_STATE_WARNING,
     RepairSummary,

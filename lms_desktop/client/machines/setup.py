@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, file_read_error
 from lms_desktop.client.files import printouts
 from lms_desktop.client.formatting import normalize_username
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people.names import clean_name, sort_name
 from lms_desktop.client.people.recovery_kit import build_kit_text, build_registration
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command

@@ -15,9 +15,9 @@ from lms_desktop.backup.errors import (
 )
 from lms_desktop.backup.folder import PERMISSION_ERRNOS, ProgressCallback, read_index
 from lms_desktop.backup.relay import RelayServer
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import InvalidFileError, NodeRequestError
 from lms_desktop.client.machines.backup import get_backup_state, summarize_contents
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import BackupContents, RelayBackup

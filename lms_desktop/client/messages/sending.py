@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from lms_desktop.client.batch import wait_for_all
 from lms_desktop.client.courses.course import get_course, list_courses
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.encryption import QUESTION, QuestionContent, encrypt_item
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.keys.encryption import QUESTION, QuestionContent, encrypt_item
 from lms_desktop.client.messages.threads import validate_post
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.statuses import open_grades

@@ -14,7 +14,9 @@ from msgspec.structs import asdict
 
 from lms_desktop.client.courses.course import get_course, list_courses
 from lms_desktop.client.courses.sources import Source, build_source, list_documents, to_citation
-from lms_desktop.client.encryption import (
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.files import printouts
+from lms_desktop.client.keys.encryption import (
     POST,
     QUESTION,
     PostContent,
@@ -22,8 +24,6 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
-from lms_desktop.client.files import printouts
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.tutor import conversations
 from lms_desktop.client.tutor.conversations import to_transcript_entries, to_transcript_quotes

@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.formatting import normalize_username
-from lms_desktop.client.link import Link
 from lms_desktop.client.people.names import clean_name, sort_name
 from lms_desktop.client.session import (
     Person,
@@ -22,7 +22,7 @@ from lms_desktop.client.session import (
     encode_command,
     rejection_error,
 )
-from lms_desktop.client.signin import load_school
+from lms_desktop.client.signin.signin import load_school
 from lms_desktop.i18n import _
 from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.protocol.local import ItemState, Submit

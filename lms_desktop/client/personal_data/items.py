@@ -9,7 +9,14 @@ from lms_desktop.assessment.annotations import AnnotationKind
 from lms_desktop.client.attendance.register import mark_label
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.terms import load_terms
-from lms_desktop.client.encryption import (
+from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
+from lms_desktop.client.files.download import safe_relative_paths
+from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.grading.grading_list import open_submission
+from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.grading.rubrics.rubric_text import format_criterion_score
+from lms_desktop.client.keys.encryption import (
     SUBMISSION,
     ExchangeContent,
     GradeContent,
@@ -17,13 +24,6 @@ from lms_desktop.client.encryption import (
     QuestionContent,
     SubmissionContent,
 )
-from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
-from lms_desktop.client.files.download import safe_relative_paths
-from lms_desktop.client.gradebook.explanation import format_percent
-from lms_desktop.client.grading.grading_list import open_submission
-from lms_desktop.client.grading.points import format_grade, format_points
-from lms_desktop.client.grading.returned_files import open_returned_files
-from lms_desktop.client.grading.rubric_text import format_criterion_score
 from lms_desktop.client.personal_data.archive import ArchiveEntry
 from lms_desktop.client.personal_data.context import PersonalItem, StudentCourseExport
 from lms_desktop.client.personal_data.quizzes import export_answers, export_attempt, export_review

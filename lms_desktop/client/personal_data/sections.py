@@ -1,6 +1,7 @@
 """Exports the data that `items` does not cover: totals, class-wide records, autosaves and course content."""
 
 from lms_desktop.client.attendance.register import load_register, mark_label
+from lms_desktop.client.autosaves.synced_autosaves import read_saved
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
@@ -12,7 +13,6 @@ from lms_desktop.client.personal_data.archive import ArchiveEntry
 from lms_desktop.client.personal_data.context import StudentCourseExport
 from lms_desktop.client.personal_data.items import add_workspace_files
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer
-from lms_desktop.client.synced_autosaves import read_saved
 from lms_desktop.client.tutor.conversations import (
     decrypt_exchanges_as_staff,
     decrypt_own_exchanges,

@@ -5,12 +5,12 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from lms_desktop.assessment.rubrics import Criterion, Rubric
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError, SignedOutError
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
 from lms_desktop.client.grading.rubric_scores import manual_part
-from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.grading.rubrics.rubrics import save_criterion_scores
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.programming.running import ProgramRunner, read_stored_program
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.session import Session

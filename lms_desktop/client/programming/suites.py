@@ -21,7 +21,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import check_rubric, save_rubric
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _

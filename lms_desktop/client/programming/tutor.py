@@ -1,7 +1,7 @@
 """Turns a failed test into a question for the tutor."""
 
 from lms_desktop.assessment.code_tests import CaseKind
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import question_autosave_names
 from lms_desktop.documents.text.encoding import decode_text

@@ -5,5 +5,5 @@ the quiz, `autosaves` keeps their answers in the latest-value store, which is re
 needs no quorum. `submitting` turns the last autosave into an ordinary submission. Staff watch through
 `proctoring`, and recover unsubmitted answers through `collecting`.
 
-Start with `attempt.QuizAttempt`. Scoring is in `client.grading.quiz_scoring`.
+Start with `attempt.QuizAttempt`. Scoring is in `client.grading.quizzes.quiz_scoring`.
 """

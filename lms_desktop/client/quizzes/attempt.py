@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.assessment.readings import is_unreadable
+from lms_desktop.client.autosaves.latest_values import ReceivedValue, ValueWriter, put_value, read_values
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.overrides import get_permit_if_closing
-from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import (
     ClientError,
     CommandRejectedError,
@@ -24,7 +24,7 @@ from lms_desktop.client.errors import (
     NodeRequestError,
 )
 from lms_desktop.client.files.blobs import fetch_blob
-from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_values
+from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.quizzes import autosaves
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
 from lms_desktop.client.quizzes.lost_starts import read_start_copies, save_start_copy

@@ -17,7 +17,12 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS
-from lms_desktop.client.latest_values import ReceivedValue, read_replicas, read_values, verified_values
+from lms_desktop.client.autosaves.latest_values import (
+    ReceivedValue,
+    read_replicas,
+    read_values,
+    verified_values,
+)
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import GetValues

@@ -7,9 +7,9 @@ the latest-value store, so that the answers stay readable if the log loses that 
 import contextlib
 from typing import Annotated, Final
 
-from lms_desktop.client.encryption import encrypt_item
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.quizzes.autosaves import RETENTION_S
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.school.encrypted_items import EncryptedItem

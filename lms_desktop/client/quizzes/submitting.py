@@ -13,12 +13,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import Response, ResponseFile
+from lms_desktop.client.autosaves.latest_values import verified_values
 from lms_desktop.client.courses.drafts import validate_files
-from lms_desktop.client.encryption import SUBMISSION, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError, as_update_required
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles, hash_mismatch_error
 from lms_desktop.client.files.preflight import check_count, check_size
-from lms_desktop.client.latest_values import verified_values
+from lms_desktop.client.keys.encryption import SUBMISSION, SubmissionContent
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, SignedAnswers, decrypt_value
 from lms_desktop.client.records import upload_blob
 from lms_desktop.client.session import Session

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from lms_desktop.client.encryption import GRADE_FILE, GradeContent
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.keys.encryption import GRADE_FILE, GradeContent
 from lms_desktop.client.recovery.lost_changes import LostChange, walk_values
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave

@@ -16,9 +16,9 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_register, mark_label
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.terms import load_terms
-from lms_desktop.client.encryption import GRADE, GradeContent, encrypt_item
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.keys.encryption import GRADE, GradeContent, encrypt_item
 from lms_desktop.client.records import decrypt_records, load_records, prepare_save
 from lms_desktop.client.recovery.lost_changes import LostChange, decrypt_change
 from lms_desktop.client.recovery.restorer import NotRestorableError, commit_change, validate_change

@@ -9,13 +9,13 @@ from typing import Any, Final
 from msgspec.structs import asdict, astuple
 
 from lms_desktop.client.courses.drafts import decode_content
-from lms_desktop.client.encryption import (
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.keys.encryption import (
     GradeContent,
     OverrideContent,
     PostContent,
     QuestionContent,
 )
-from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.machines.orphans import list_orphans
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _

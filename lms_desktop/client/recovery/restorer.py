@@ -17,13 +17,6 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import build_override
 from lms_desktop.client.discussions.moderation import build_approval
 from lms_desktop.client.discussions.topics import prepare_post
-from lms_desktop.client.encryption import (
-    DEFERRED_RECIPIENT,
-    GRADE,
-    OverrideContent,
-    encrypt_item,
-    encryption_context,
-)
 from lms_desktop.client.errors import (
     CannotDecryptError,
     ClientError,
@@ -32,6 +25,13 @@ from lms_desktop.client.errors import (
     NodeRequestError,
 )
 from lms_desktop.client.files.blobs import fetch_blob
+from lms_desktop.client.keys.encryption import (
+    DEFERRED_RECIPIENT,
+    GRADE,
+    OverrideContent,
+    encrypt_item,
+    encryption_context,
+)
 from lms_desktop.client.records import prepare_save, wrap_for_students
 from lms_desktop.client.recovery.lost_accounts import without_lost_accounts
 from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, load_lost_changes, walk_values

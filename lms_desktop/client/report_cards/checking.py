@@ -7,8 +7,8 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Any, Final
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import decrypt_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _

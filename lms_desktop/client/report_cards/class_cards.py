@@ -8,12 +8,12 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.errors import InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import LoadedRecord, decrypt_records, delete_records, save_record
 from lms_desktop.client.report_cards import card_table
 from lms_desktop.client.report_cards.checking import find_current_seal

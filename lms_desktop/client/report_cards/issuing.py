@@ -8,6 +8,7 @@ from enum import Enum, auto
 from msgspec.structs import astuple, replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.errors import InvalidInputError
@@ -15,7 +16,6 @@ from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.issued_totals import decrypt_reports
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
     LoadedRecord,
     delete_versions,

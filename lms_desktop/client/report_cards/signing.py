@@ -10,6 +10,7 @@ from pathlib import Path
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.scheme import load_latest_scheme
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.errors import (
@@ -20,7 +21,6 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.exports import remember_export
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.records import (
     LoadedRecord,
     read_blob,

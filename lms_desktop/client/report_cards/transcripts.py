@@ -7,10 +7,10 @@ confirm that term's grades.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.page_blocks import cell, line, row, typeset
-from lms_desktop.client.link import reads_committed
 from lms_desktop.client.report_cards.checking import (
     check_code,
     find_current_seal,

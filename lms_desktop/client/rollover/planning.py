@@ -13,7 +13,7 @@ from datetime import date
 from enum import Enum
 from typing import Final
 
-from lms_desktop.client.class_teachers import is_run_by_one_person
+from lms_desktop.client.class_setup.class_teachers import is_run_by_one_person
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.i18n import _, ngettext

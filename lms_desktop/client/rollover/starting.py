@@ -11,7 +11,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import commit, settle_outbox
-from lms_desktop.client.class_teachers import set_class_teachers
+from lms_desktop.client.class_setup.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts.cohorts import link_cohort, save_cohort
 from lms_desktop.client.courses import years as years_api
 from lms_desktop.client.courses.course import list_courses

@@ -10,7 +10,7 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from lms_desktop.client.audit.rejections import list_own_rejections, report_unsent_work
-from lms_desktop.client.encryption import SUBMISSION, SubmissionContent
+from lms_desktop.client.keys.encryption import SUBMISSION, SubmissionContent
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.reencryption import unwrap_original_key
 from lms_desktop.client.submissions.submit import has_submitted_since

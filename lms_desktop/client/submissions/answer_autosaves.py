@@ -14,17 +14,17 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.errors import ClientError, FileWriteError
-from lms_desktop.client.latest_values import ReceivedValue
-from lms_desktop.client.session import Session
-from lms_desktop.client.synced_autosaves import (
+from lms_desktop.client.autosaves.latest_values import ReceivedValue
+from lms_desktop.client.autosaves.synced_autosaves import (
     TYPED_ANSWER_TOPIC,
     AutosaveSlot,
     own_erasure,
     read_saved,
     release_slot,
 )
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.errors import ClientError, FileWriteError
+from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp

@@ -4,9 +4,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionContent, encryption_context
 from lms_desktop.client.errors import NodeRequestError, OutdatedKeyError
 from lms_desktop.client.files.blobs import StoredFiles, hash_mismatch_error
+from lms_desktop.client.keys.encryption import SUBMISSION, GradeContent, SubmissionContent, encryption_context
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import YEAR_ARCHIVED
 from lms_desktop.school.grading.grades import GradeRow

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.encryption import SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
+from lms_desktop.client.keys.encryption import SubmissionContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _

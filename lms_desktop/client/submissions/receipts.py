@@ -10,10 +10,10 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.encryption import SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.keys.encryption import SubmissionContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _, format_integer

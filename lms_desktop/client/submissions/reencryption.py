@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.encryption import SUBMISSION, SubmissionContent, encrypt_item
 from lms_desktop.client.files.blobs import copy_blob
+from lms_desktop.client.keys.encryption import SUBMISSION, SubmissionContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.protocol.local import GetCommand
 from lms_desktop.school.audit.rejections import RejectionRow

@@ -11,8 +11,8 @@ from lms_desktop.assessment.rubrics import AttemptScore
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.scheme import load_late_policy
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
 from lms_desktop.i18n import _

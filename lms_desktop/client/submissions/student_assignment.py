@@ -9,9 +9,9 @@ from lms_desktop.client.audit.rejections import RejectionNotice, load_author_not
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, UnpublishedError
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.statuses import load_grade_results, open_grades

@@ -21,7 +21,6 @@ from lms_desktop.client.courses.file_requirements import (
     matches_requirements,
 )
 from lms_desktop.client.courses.overrides import get_permit_if_closing
-from lms_desktop.client.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
 from lms_desktop.client.errors import (
     CannotDecryptError,
     FileWriteError,
@@ -35,6 +34,7 @@ from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
+from lms_desktop.client.keys.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_details

@@ -10,9 +10,9 @@ from msgspec import structs
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.encryption import ExchangeContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files import printouts
+from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.exchanges import (
     UNCONFIRMED_TITLE,

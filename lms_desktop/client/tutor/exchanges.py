@@ -4,8 +4,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
 from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
-from lms_desktop.client.encryption import ExchangeContent
 from lms_desktop.client.errors import CannotDecryptError, ClientError
+from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.record_answers import RecordAnswer, answer_from_records
 from lms_desktop.i18n import N_, _

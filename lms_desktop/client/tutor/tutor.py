@@ -7,8 +7,8 @@ from collections.abc import AsyncGenerator, Iterable
 from dataclasses import dataclass
 
 from lms_desktop.client.courses.sources import Source, list_documents, resolve_passage
-from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
+from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.client.tutor.conversations import decrypt_own_exchanges, list_pending_exchanges

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves.synced_autosaves import read_saved
 from lms_desktop.client.files.blobs import Progress, year_archive_notice
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
 from lms_desktop.client.submissions.submit import submit_contents
-from lms_desktop.client.synced_autosaves import read_saved
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.import_export import files_to_submit
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, conflict_name, merge_all

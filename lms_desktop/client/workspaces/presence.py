@@ -8,12 +8,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.autosaves.synced_autosaves import encrypt_value, read_saved
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
-from lms_desktop.client.synced_autosaves import encrypt_value, read_saved
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import AssignmentRow, get_assignment
 from lms_desktop.school.courses.courses import list_members

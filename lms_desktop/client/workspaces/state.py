@@ -15,9 +15,9 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.client.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.encrypted_items import ItemPlaintext

@@ -9,6 +9,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves.latest_values import read_values
+from lms_desktop.client.autosaves.synced_autosaves import (
+    WORKSPACE_TOPIC,
+    read_saved,
+    release_slot,
+    unreadable_work_text,
+)
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -18,15 +25,8 @@ from lms_desktop.client.errors import (
     as_update_required,
 )
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
-from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
-from lms_desktop.client.synced_autosaves import (
-    WORKSPACE_TOPIC,
-    read_saved,
-    release_slot,
-    unreadable_work_text,
-)
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.deadlines import DAY

@@ -16,22 +16,22 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
-from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
-from lms_desktop.client.files.blobs import Progress, upload_files, year_archive_notice
-from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.latest_values import ReceivedValue
-from lms_desktop.client.session import Session
-from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.synced_autosaves import (
+from lms_desktop.client.autosaves.latest_values import ReceivedValue
+from lms_desktop.client.autosaves.synced_autosaves import (
     AutosaveSlot,
     SavedValues,
     own_erasure,
     read_saved,
     release_slot,
 )
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
+from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
+from lms_desktop.client.files.blobs import Progress, upload_files, year_archive_notice
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (

@@ -7,9 +7,10 @@ from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, Q
 from lms_desktop.client.courses import announcements, drafts
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.scheme import save_item_rule
-from lms_desktop.client.grading import regrade_requests, rubrics
-from lms_desktop.client.grading.comment_bank import save_comment
+from lms_desktop.client.grading import regrade_requests
+from lms_desktop.client.grading.feedback.comment_bank import save_comment
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.rubrics import rubrics
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft

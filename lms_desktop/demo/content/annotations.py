@@ -1,7 +1,11 @@
 """The annotations on the demo's graded submission, `sample-halving-1.pdf`."""
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationColour, AnnotationKind
-from lms_desktop.client.grading.annotation_store import AnnotationEdit, annotation_store, new_annotation_id
+from lms_desktop.client.grading.feedback.annotation_store import (
+    AnnotationEdit,
+    annotation_store,
+    new_annotation_id,
+)
 from lms_desktop.client.grading.grading_list import GradingRow, open_submission
 from lms_desktop.client.session import Session
 

@@ -7,7 +7,7 @@ from typing import Final
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.concurrency import run_concurrently
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.demo.content.homework import release

@@ -6,9 +6,9 @@ from typing import Final
 
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.sharing import share_course_topics
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grade_drafts import update_grade_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.demo.content.homework import DUE_AT, publish_assignment, release
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
 from lms_desktop.demo.school import INSTRUCTOR, ZONE

@@ -10,13 +10,13 @@ from lms_desktop.assessment.rubrics import Rubric, RubricSelection, Scores, set_
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.extensions import set_exemption
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.grading.grade_drafts import update_grade_drafts
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.submissions.submit import submit_contents
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from lms_desktop.client.courses import staff
 from lms_desktop.client.courses.course import add_assignment
-from lms_desktop.client.grading.comment_bank import save_comment
+from lms_desktop.client.grading.feedback.comment_bank import save_comment
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType

@@ -26,7 +26,7 @@ from lms_desktop.client.coursework.printing import (
     prepare_run,
     store_run,
 )
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.paper.arranging import confirm_scripts
 from lms_desktop.client.paper.importing import import_scans
 from lms_desktop.client.paper.pile import load_pile

@@ -13,8 +13,8 @@ from PySide6.QtCore import Signal
 from PySide6.QtGui import QCloseEvent
 from PySide6.QtWidgets import QBoxLayout
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.demo.launcher.tour import GRADE, NEXT_STEPS, WindowStep
 from lms_desktop.demo.launcher.tour_panel import TourPanel

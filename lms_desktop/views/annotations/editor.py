@@ -13,7 +13,11 @@ from PySide6.QtGui import QIcon, QPainter, QPen, QPixmap
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationColour, AnnotationKind
-from lms_desktop.client.grading.annotation_store import AnnotationEdit, annotation_store, new_annotation_id
+from lms_desktop.client.grading.feedback.annotation_store import (
+    AnnotationEdit,
+    annotation_store,
+    new_annotation_id,
+)
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.paper.annotations import ScriptGeometry, page_positions
 from lms_desktop.client.submissions.decryption import DecryptedSubmission

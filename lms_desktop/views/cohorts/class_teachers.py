@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client import class_teachers as api
-from lms_desktop.client.hand_over import list_successors
+from lms_desktop.client.class_setup import class_teachers as api
+from lms_desktop.client.key_sharing.hand_over import list_successors
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.class_teachers import rename_class_page
+from lms_desktop.client.class_setup.class_teachers import rename_class_page
 from lms_desktop.client.cohorts import cohorts as api
 from lms_desktop.client.courses.years import load_current_year, load_years
 from lms_desktop.client.errors import InvalidInputError

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from functools import partial
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.hand_over import can_open_keys
+from lms_desktop.client.key_sharing.hand_over import can_open_keys
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _

@@ -7,7 +7,7 @@ from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizKey, QuizPlan, QuizSe
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import (
     as_assignment,

@@ -8,7 +8,7 @@ from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.changes import set_submitted
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.proctoring import LiveAttempt

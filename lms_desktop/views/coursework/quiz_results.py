@@ -8,10 +8,10 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.client.grading.script_questions import count_progress
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.script_questions import count_progress
+from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.views.coursework.quiz_monitor import StudentMonitor

@@ -13,7 +13,6 @@ from PySide6.QtWidgets import QHBoxLayout, QRadioButton, QWidget
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.client.courses.course import get_assignment, with_scale
 from lms_desktop.client.courses.versions import merge_edit
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.changes import (
     Edit,
@@ -28,6 +27,7 @@ from lms_desktop.client.gradebook.changes import (
 )
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.deadlines import MINUTE, has_passed

@@ -7,15 +7,15 @@ from collections.abc import Callable, Sequence, Set
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grade_release import ReleaseLine, ReleasePreview, release_grades
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.grading.regrade_requests import describe_window
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.release.grade_release import ReleaseLine, ReleasePreview, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card

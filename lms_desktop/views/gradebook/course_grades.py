@@ -25,7 +25,7 @@ from lms_desktop.client.gradebook.explanation import (
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, report_name
 from lms_desktop.client.gradebook.terms import narrow_to_term
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes

@@ -23,7 +23,7 @@ from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, Gradeboo
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_result
 from lms_desktop.client.gradebook.terms import term_name
-from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
+from lms_desktop.client.grading.offline.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.client.submissions.status_labels import state_badge

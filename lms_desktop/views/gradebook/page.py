@@ -25,8 +25,8 @@ from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.gradebook.pasting import GradePaste
 from lms_desktop.client.gradebook.terms import current_term, describe_undecided, narrow_to_term
-from lms_desktop.client.grading.grade_release import preview_release
-from lms_desktop.client.grading.grade_sheets import load_roster_ids
+from lms_desktop.client.grading.offline.grade_sheets import load_roster_ids
+from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.report_cards.issuing import count_outdated, share_issued_grades
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet

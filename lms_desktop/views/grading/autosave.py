@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 from PySide6.QtCore import QTimer
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grade_autosaves import save_grade_form_soon
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_content
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
 

@@ -8,9 +8,9 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.client.grading import bulk_download as api
 from lms_desktop.client.grading.grading_list import GradingList
-from lms_desktop.client.grading.script_download import download_scripts
+from lms_desktop.client.grading.offline import bulk_download as api
+from lms_desktop.client.grading.offline.script_download import download_scripts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_actions import show_folder

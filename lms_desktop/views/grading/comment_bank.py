@@ -6,8 +6,8 @@ from PySide6.QtCore import QEvent, QObject, Qt, Signal
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.grading import comment_bank as api
-from lms_desktop.client.grading.comment_bank import Comment
+from lms_desktop.client.grading.feedback import comment_bank as api
+from lms_desktop.client.grading.feedback.comment_bank import Comment
 from lms_desktop.client.grading.points import format_points, parse_points_adjustment
 from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex

@@ -12,7 +12,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex, load_distributed_files
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, open_submission
-from lms_desktop.client.grading.rubrics import redact_file_name
+from lms_desktop.client.grading.rubrics.rubrics import redact_file_name
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.screen.page import PageContext

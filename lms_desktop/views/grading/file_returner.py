@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from lms_desktop.client.files import preflight
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.i18n import _
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content

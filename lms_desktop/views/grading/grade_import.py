@@ -9,8 +9,8 @@ from pathlib import Path
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.exports import remember_export
-from lms_desktop.client.grading import grade_csv as api
-from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
+from lms_desktop.client.grading.offline import grade_csv as api
+from lms_desktop.client.grading.offline.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus

@@ -11,7 +11,6 @@ from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent, QTextCursor
 from PySide6.QtWidgets import QLabel, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
-from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.grade_revisions import GradeConflict
@@ -19,7 +18,8 @@ from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.grading.rubric_text import describe_adjustment
+from lms_desktop.client.grading.rubrics.rubric_text import describe_adjustment
+from lms_desktop.client.keys.encryption import FeedbackFiles, GradeContent
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType

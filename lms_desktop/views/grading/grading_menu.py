@@ -8,8 +8,8 @@ from pathlib import Path
 from PySide6.QtGui import QAction
 
 from lms_desktop.client.exports import remember_export
-from lms_desktop.client.grading import grade_csv
 from lms_desktop.client.grading.grading_list import GradingList
+from lms_desktop.client.grading.offline import grade_csv
 from lms_desktop.i18n import _
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog

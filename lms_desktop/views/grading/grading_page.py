@@ -17,11 +17,12 @@ from PySide6.QtWidgets import QAbstractScrollArea, QTabWidget, QWidget
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.client.grading import returned_files
-from lms_desktop.client.grading.bulk_download import student_folder_name
-from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment, earlier_comments
+from lms_desktop.client.grading.feedback.comment_bank import (
+    Comment,
+    apply_points_adjustment,
+    earlier_comments,
+)
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict
-from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grading_list import (
     GradingList,
@@ -30,7 +31,10 @@ from lms_desktop.client.grading.grading_list import (
     load_grading_list,
     reload_grading_rows,
 )
-from lms_desktop.client.grading.rubrics import redact_file_name
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.offline.bulk_download import student_folder_name
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.rubrics.rubrics import redact_file_name
 from lms_desktop.client.statuses import awaits_marks
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission

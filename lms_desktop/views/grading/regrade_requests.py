@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from PySide6.QtWidgets import QCheckBox, QRadioButton, QWidget
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow
@@ -15,7 +14,8 @@ from lms_desktop.client.grading.regrade_requests import (
     clean_message,
     reply_to_request,
 )
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.courses.work_kinds import PAPER_WINDOW_DAYS
 from lms_desktop.school.grading.regrade_requests import (

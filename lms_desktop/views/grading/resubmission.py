@@ -1,11 +1,11 @@
 """Returning a submission for the student to revise."""
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade
-from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
+from lms_desktop.client.grading.release.resubmission import return_for_resubmission, withdraw_resubmission
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
 from lms_desktop.school.quizzes.quizzes import get_quiz

@@ -9,8 +9,8 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.client.formatting import format_size
-from lms_desktop.client.grading import returned_files as api
-from lms_desktop.client.grading.returned_files import ReturnLine, ReturnPreview, ReturnState
+from lms_desktop.client.grading.offline import returned_files as api
+from lms_desktop.client.grading.offline.returned_files import ReturnLine, ReturnPreview, ReturnState
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, vbox, wrap_layout

@@ -7,7 +7,7 @@ from functools import partial
 from PySide6.QtWidgets import QMenu
 
 from lms_desktop.client.grading.grading_list import GradingList
-from lms_desktop.client.grading.rubrics import are_names_hidden, hide_names, set_names_hidden
+from lms_desktop.client.grading.rubrics.rubrics import are_names_hidden, hide_names, set_names_hidden
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.grading_form import GradingForm

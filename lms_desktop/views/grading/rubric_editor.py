@@ -19,7 +19,7 @@ from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubric_text import (
+from lms_desktop.client.grading.rubrics.rubric_text import (
     CriterionText,
     RubricItemText,
     export_rubric,
@@ -27,7 +27,7 @@ from lms_desktop.client.grading.rubric_text import (
     import_rubric,
     parse_rubric,
 )
-from lms_desktop.client.grading.rubrics import (
+from lms_desktop.client.grading.rubrics.rubrics import (
     RescoreLine,
     inherit_scales,
     is_reweighted,

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.grading.rubric_text import CriterionText
+from lms_desktop.client.grading.rubrics.rubric_text import CriterionText
 from lms_desktop.i18n import _
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.views.widgets.common import Banner

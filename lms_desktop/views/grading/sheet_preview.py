@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.client.grading.grade_sheets import (
+from lms_desktop.client.grading.offline.grade_sheets import (
     ID_ROLE,
     NAME_ROLE,
     ListedStudent,

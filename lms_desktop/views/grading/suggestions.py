@@ -6,7 +6,7 @@ from PySide6.QtCore import QEvent, QObject, QPoint, Qt
 from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QListWidget, QListWidgetItem, QPlainTextEdit, QWidget
 
-from lms_desktop.client.grading.comment_bank import Comment, search_comments
+from lms_desktop.client.grading.feedback.comment_bank import Comment, search_comments
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.direction import BidiDelegate

@@ -5,8 +5,8 @@ from __future__ import annotations
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.widgets.common import Banner, button, relabel, vbox

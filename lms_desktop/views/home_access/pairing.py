@@ -14,7 +14,7 @@ from lms_desktop.client.home_access.pairing import (
     offer_pairing,
     withdraw_pairing,
 )
-from lms_desktop.client.key_unlock import unwrap_keys
+from lms_desktop.client.keys.key_unlock import unwrap_keys
 from lms_desktop.i18n import _
 from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.limits import MAX_NAME_LENGTH

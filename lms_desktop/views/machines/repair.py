@@ -10,7 +10,7 @@ from typing import Any
 from PySide6.QtCore import QDateTime, Qt
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
 
-from lms_desktop.client.link import Link
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
 from lms_desktop.client.machines.repair_summary import RepairSummary

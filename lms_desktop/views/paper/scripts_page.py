@@ -9,9 +9,9 @@ from PySide6.QtWidgets import QPushButton, QStackedWidget, QTabWidget
 
 from lms_desktop.client.coursework.printing import load_print_source
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rubrics import are_names_hidden
-from lms_desktop.client.grading.script_questions import ScriptProgress, count_progress
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.script_questions import ScriptProgress, count_progress
+from lms_desktop.client.grading.rubrics.rubrics import are_names_hidden
 from lms_desktop.client.paper.import_job import ScanImportJob, take_unfinished_import
 from lms_desktop.client.paper.review import PaperStep
 from lms_desktop.i18n import N_, _, ngettext, pgettext

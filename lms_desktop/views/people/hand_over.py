@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client import hand_over as api
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.key_sharing import hand_over as api
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.people.people import PersonRow
 from lms_desktop.school.people.recovery_kit import KitStatus, list_kits

@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QCheckBox, QWidget
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import PrintableInvitation, find_unprintable
 from lms_desktop.client.files.secret_files import remember_secret_file
-from lms_desktop.client.key_unlock import format_as_digits
+from lms_desktop.client.keys.key_unlock import format_as_digits
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.people.pending_access import PendingAccessBanner

@@ -11,7 +11,7 @@ from shiboken6 import isValid
 from lms_desktop.client.cohorts.cohorts import load_labelled_cohorts
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.formatting import format_full_date
-from lms_desktop.client.passphrase_policy import is_sensitive_reset
+from lms_desktop.client.passphrases.passphrase_policy import is_sensitive_reset
 from lms_desktop.client.people import access
 from lms_desktop.client.people import people as api
 from lms_desktop.client.session import Role

@@ -10,7 +10,6 @@ from typing import Any
 
 from shiboken6 import isValid
 
-from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts, solutions
 from lms_desktop.client.courses.drafts import Draft
@@ -22,6 +21,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.changes import set_archived
+from lms_desktop.client.plan import bulk_publishing as bulk
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan_items import ItemKind

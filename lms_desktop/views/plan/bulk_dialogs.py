@@ -6,11 +6,11 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from PySide6.QtWidgets import QProgressBar
 
-from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.plan import bulk_publishing as bulk
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.autosave import FormAutosave

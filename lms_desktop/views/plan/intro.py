@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.courses.plan import Plan, count_progress
-from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_icon
+from lms_desktop.client.plan.plan_labels import PlanLabels, format_progress, item_icon
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import Card, EmptyState, button, hbox, label, named, vbox
 from lms_desktop.views.widgets.focus import release_focus

@@ -22,7 +22,7 @@ from lms_desktop.client.courses.plan import (
 )
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.plan_labels import KINDS, PlanLabels
+from lms_desktop.client.plan.plan_labels import KINDS, PlanLabels
 from lms_desktop.client.tutor.tutor import get_index_status
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import IndexState

@@ -19,7 +19,7 @@ from PySide6.QtWidgets import QApplication, QFrame, QWidget
 
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import Plan, PlanItem
-from lms_desktop.client.plan_labels import PlanLabels
+from lms_desktop.client.plan.plan_labels import PlanLabels
 from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.views.plan.rows import PlanRow, RowHandlers, row_name
 from lms_desktop.views.screen.page import PageContext

@@ -11,7 +11,7 @@ from PySide6.QtGui import QColor, QContextMenuEvent, QPainter, QPaintEvent
 from PySide6.QtWidgets import QAbstractButton, QCheckBox, QMenu, QWidget
 
 from lms_desktop.client.courses.plan import PlanItem
-from lms_desktop.client.plan_labels import KINDS, PlanLabels, item_icon
+from lms_desktop.client.plan.plan_labels import KINDS, PlanLabels, item_icon
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.views.screen.page import PageContext

@@ -11,7 +11,7 @@ from shiboken6 import isValid
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.restoring import preview_restore
-from lms_desktop.client.passphrases import open_earlier_keys, recover_earlier_work
+from lms_desktop.client.passphrases.passphrases import open_earlier_keys, recover_earlier_work
 from lms_desktop.client.recovery.held_changes import HeldChange, accept_held_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies

@@ -12,7 +12,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.comment_bank import Comment
+from lms_desktop.client.grading.feedback.comment_bank import Comment
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, RivalText
 from lms_desktop.client.report_cards.figures import term_to_report
 from lms_desktop.i18n import N_, _

@@ -29,8 +29,8 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.client.local_autosaves import SavedForm, SavedText
-from lms_desktop.client.user_folder import with_restart_warning
+from lms_desktop.client.files.local_autosaves import SavedForm, SavedText
+from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext

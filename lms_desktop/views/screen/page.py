@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
 from lms_desktop.client.errors import ClientError, SignedOutError, UnpublishedError, UpdateRequiredError
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.tutor.practice import PracticeRound
@@ -31,7 +31,7 @@ from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScope
 
 if TYPE_CHECKING:
-    from lms_desktop.client.inbox import InboxItem
+    from lms_desktop.client.overview.inbox import InboxItem
     from lms_desktop.client.paper.import_job import ScanImportJob
 
 LOADING_INDICATOR_DELAY_MS = 300

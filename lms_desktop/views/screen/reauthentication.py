@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.passphrase_policy import needs_passphrase
+from lms_desktop.client.passphrases.passphrase_policy import needs_passphrase
 from lms_desktop.i18n import _
 from lms_desktop.school.schema import Command
 from lms_desktop.views.screen.page import PageContext

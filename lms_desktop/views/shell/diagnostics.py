@@ -6,8 +6,8 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.machines import diagnostics as api
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.machines import setup
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import PassphraseView

@@ -12,7 +12,7 @@ from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QWidget
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.client.inbox import InboxItem, InboxKind
+from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import InboxEntry, Route

@@ -7,8 +7,8 @@ from PySide6.QtCore import QObject, QTimer, Signal
 from PySide6.QtWidgets import QApplication, QWidget
 
 from lms_desktop.client.attendance.lesson_end import LessonEndFilter, load_lesson_ends
+from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.session import Role
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _

@@ -14,8 +14,8 @@ from PySide6.QtCore import QBuffer, QCoreApplication, QEvent
 from PySide6.QtGui import QPixmap
 from PySide6.QtWidgets import QLabel, QLineEdit, QPlainTextEdit, QTableView, QTextEdit, QWidget
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange

@@ -5,8 +5,8 @@ from __future__ import annotations
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.key_unlock import format_as_digits
-from lms_desktop.client.passphrases import PreparedChange, prepare_change, publish_change
+from lms_desktop.client.keys.key_unlock import format_as_digits
+from lms_desktop.client.passphrases.passphrases import PreparedChange, prepare_change, publish_change
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
-from lms_desktop.client.user_folder import with_restart_warning
+from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import EmptyState, button, named
 from lms_desktop.views.widgets.tasks import TaskScope

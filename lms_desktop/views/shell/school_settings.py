@@ -9,7 +9,7 @@ from typing import Any
 from PySide6.QtWidgets import QGridLayout, QLabel, QPushButton, QTabWidget, QWidget
 
 from lms_desktop.client.attendance.register import school_today
-from lms_desktop.client.class_teachers import is_records_keeper
+from lms_desktop.client.class_setup.class_teachers import is_records_keeper
 from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.session import Session

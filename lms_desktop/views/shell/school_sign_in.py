@@ -4,9 +4,9 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.errors import ClientError, SignInError
-from lms_desktop.client.link import Link
-from lms_desktop.client.school_sign_in import link_account, sign_in_with_account
+from lms_desktop.client.home_access.school_sign_in import link_account, sign_in_with_account
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.system.os_account import OsAccount

@@ -10,8 +10,8 @@ from PySide6.QtCore import QEvent, QObject, QSize, Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QCheckBox, QListWidget, QListWidgetItem, QWidget
 
-from lms_desktop.client import search as api
 from lms_desktop.client.courses.years import load_years
+from lms_desktop.client.overview import search as api
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, current_language, ngettext
 from lms_desktop.school.years import ALL_COURSES, CURRENT_COURSES

@@ -8,8 +8,8 @@ from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
 from lms_desktop import __version__
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices
+from lms_desktop.client.keys.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.people.appearance import save_appearance
-from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school.home_access.settings import get_access_settings

@@ -11,19 +11,19 @@ from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
-from lms_desktop.client import inbox as inbox_api
 from lms_desktop.client.attendance import signed_in
 from lms_desktop.client.audit.rejections import count_held_changes, load_author_notices
-from lms_desktop.client.change_filter import ChangeFilter
-from lms_desktop.client.checkpoint import LedgerState
-from lms_desktop.client.class_teachers import is_records_keeper
+from lms_desktop.client.class_setup.class_teachers import is_records_keeper
+from lms_desktop.client.connection.checkpoint import LedgerState
+from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import set_cluster_clock_offset
-from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home_access.devices import refresh_pins
-from lms_desktop.client.link import ConnectionChanged, Event
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.messages import threads as threads_api
+from lms_desktop.client.overview import inbox as inbox_api
+from lms_desktop.client.overview.change_filter import ChangeFilter
 from lms_desktop.client.people.appearance import load_appearance
 from lms_desktop.client.recovery import lost_changes as lost_changes
 from lms_desktop.client.session import Role, Session, may_end_access

@@ -9,10 +9,10 @@ from functools import partial
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QProgressBar
 
+from lms_desktop.client.connection.link import Event
+from lms_desktop.client.connection.transfers import FileDownload, TransferMeter
 from lms_desktop.client.courses.drafts import can_cancel_upload
-from lms_desktop.client.link import Event
 from lms_desktop.client.session import Session
-from lms_desktop.client.transfers import FileDownload, TransferMeter
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.submissions.submissions import Submission

@@ -47,11 +47,11 @@ from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.unsynced_banner import UnsyncedWorkBanner
 
 if TYPE_CHECKING:
+    from lms_desktop.client.connection.node_client import NodeClient
     from lms_desktop.client.machines.setup import SetupStatus
-    from lms_desktop.client.node_client import NodeClient
     from lms_desktop.client.people.recovery_kit import Appointment
     from lms_desktop.client.session import Person, Session
-    from lms_desktop.client.signin import FirstSignIn
+    from lms_desktop.client.signin.signin import FirstSignIn
     from lms_desktop.system.os_account import OsAccount
     from lms_desktop.views.screen.page import Route
     from lms_desktop.views.shell.school_sign_in import SchoolSignIn
@@ -70,7 +70,7 @@ The app cannot check again later, as it does after a sign-out.
 """
 AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
 PRELOADED_MODULES = (
-    "lms_desktop.client.signin",
+    "lms_desktop.client.signin.signin",
     "lms_desktop.views.shell.shell",
     "lms_desktop.views.dashboard",
 )
@@ -198,7 +198,7 @@ class AppWindow(QWidget):
         That happens because an installer restarts the node, but leaves open windows running. While the node
         is down, the notice shows the progress of its update, or why it refuses to start.
         """
-        from lms_desktop.client.node_client import version_mismatch_notice
+        from lms_desktop.client.connection.node_client import version_mismatch_notice
         from lms_desktop.protocol.startup import read_startup_status
 
         notice = ""
@@ -366,7 +366,7 @@ class AppWindow(QWidget):
     # Signing in
 
     def _sign_in(self, username: str, passphrase: str) -> None:
-        from lms_desktop.client import signin
+        from lms_desktop.client.signin import signin
 
         async def work() -> None:
             try:
@@ -435,7 +435,7 @@ class AppWindow(QWidget):
         shell.deleteLater()
 
     def _offer_reset(self, typed: str) -> None:
-        from lms_desktop.client.forgotten_passphrases import find_student
+        from lms_desktop.client.passphrases.forgotten_passphrases import find_student
         from lms_desktop.views.signin.forgotten_passphrase import ForgottenPassphraseDialog
 
         async def work() -> None:
@@ -446,7 +446,7 @@ class AppWindow(QWidget):
         self.run_for_view(work, self.sign_in_view)
 
     async def _approve_reset(self, student_id: int, username: str, passphrase: str) -> None:
-        from lms_desktop.client.forgotten_passphrases import approve_reset
+        from lms_desktop.client.passphrases.forgotten_passphrases import approve_reset
 
         clear_clipboard()  # The instructor may have pasted the passphrase.
         reset = await approve_reset(
@@ -465,7 +465,7 @@ class AppWindow(QWidget):
         self.show_view(view)
 
     def _use_invitation(self, code: str) -> None:
-        from lms_desktop.client import signin
+        from lms_desktop.client.signin import signin
 
         async def work() -> None:
             try:
@@ -477,7 +477,7 @@ class AppWindow(QWidget):
 
     async def _redeem_invitation(self, code: str) -> None:
         """Generate keys for a newly invited user and show their passphrase."""
-        from lms_desktop.client import signin
+        from lms_desktop.client.signin import signin
 
         first_sign_in = await signin.open_invitation(self.link, code=code, user_data=self.user_data)
         view = PassphraseView.from_first_sign_in(first_sign_in)

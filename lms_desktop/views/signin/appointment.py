@@ -5,7 +5,7 @@ from collections.abc import Callable
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.link import Link
+from lms_desktop.client.connection.link import Link
 from lms_desktop.client.people.recovery_kit import Appointment, prepare_appointment
 from lms_desktop.i18n import _
 from lms_desktop.school import limits

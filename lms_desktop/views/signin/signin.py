@@ -37,7 +37,7 @@ from lms_desktop.views.widgets.notifications import describe_error
 
 if TYPE_CHECKING:
     from lms_desktop.client.session import Person
-    from lms_desktop.client.signin import FirstSignIn
+    from lms_desktop.client.signin.signin import FirstSignIn
     from lms_desktop.protocol.local import NodeStatus
 
 CARD_WIDTH = 440
@@ -296,7 +296,7 @@ class SignInView(QWidget):
 
         A passphrase that was entered as an invitation code is moved to the passphrase form.
         """
-        from lms_desktop.client.signin import NotAnInvitationError
+        from lms_desktop.client.signin.signin import NotAnInvitationError
 
         message = describe_error(error)
         self.set_busy(False)
@@ -355,7 +355,7 @@ class PassphraseView(QWidget):
     def __init__(
         self, name: str, username: str, passphrase: str, *, note: str = "", is_printed: bool = False
     ) -> None:
-        from lms_desktop.client.key_unlock import format_as_digits  # lazy, for faster start-up
+        from lms_desktop.client.keys.key_unlock import format_as_digits  # lazy, for faster start-up
 
         super().__init__()
         digits = label(format_as_digits(passphrase), "secret", wrap=True)

@@ -16,13 +16,13 @@ from lms_desktop.client.formatting import (
     format_datetime,
     now_ms,
 )
-from lms_desktop.client.grading.own_grades import (
+from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.grading.student.own_grades import (
     describe_graded_version,
     describe_late_deduction,
     format_released_grade,
 )
-from lms_desktop.client.grading.points import format_grading
-from lms_desktop.client.grading.returned_files import open_returned_files
 from lms_desktop.client.paper.own_scripts import mark_script_seen
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import claims as claims_api

@@ -11,9 +11,9 @@ from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.courses.years import load_own_periods
 from lms_desktop.client.gradebook.own_totals import load_own_totals
-from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
-from lms_desktop.client.grading.own_grades import format_score, status_badge
+from lms_desktop.client.grading.student import own_grades as api
+from lms_desktop.client.grading.student.own_grades import format_score, status_badge
 from lms_desktop.client.report_cards.own_cards import OwnCard, load_own_cards
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.my_submissions import (

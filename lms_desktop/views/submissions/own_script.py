@@ -5,7 +5,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.annotations import UNITS_PER_POINT
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
-from lms_desktop.client.grading.own_answers import find_answer_place
+from lms_desktop.client.grading.student.own_answers import find_answer_place
 from lms_desktop.client.paper.own_scripts import (
     describe_missing_pages,
     describe_script,

@@ -8,7 +8,6 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.grading.own_answers import load_own_answers
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.regrade_requests import (
     Regrades,
@@ -20,11 +19,12 @@ from lms_desktop.client.grading.regrade_requests import (
     request_regrade,
 )
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubric_text import (
+from lms_desktop.client.grading.rubrics.rubric_text import (
     describe_adjustment,
     format_criterion_score,
     format_item_points,
 )
+from lms_desktop.client.grading.student.own_answers import load_own_answers
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow

@@ -14,15 +14,15 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.client.audit.rejections import list_unrecorded_rejections, load_author_notices
+from lms_desktop.client.connection.transfers import TransferMeter
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.client.grading.rewrap import list_pending_rewraps
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
+from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
-from lms_desktop.client.transfers import TransferMeter
-from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, OutboxItem

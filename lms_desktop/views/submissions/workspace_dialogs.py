@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
-from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.client.workspaces.storage import list_changes
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _

@@ -19,9 +19,9 @@ from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.files.user_folder import with_restart_warning
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.temp_files import write_temp_file
-from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.documents.office.conversion import convert_document, needs_conversion
 from lms_desktop.file_types import FileType
 from lms_desktop.i18n import _

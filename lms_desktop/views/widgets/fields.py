@@ -235,7 +235,7 @@ def passphrase_typo_label(edit: QLineEdit) -> QLabel:
     note = label("", "small", tone="danger", wrap=True)
 
     def on_text_changed(text: str) -> None:
-        from lms_desktop.client.key_unlock import describe_typo  # lazy, for faster start-up
+        from lms_desktop.client.keys.key_unlock import describe_typo  # lazy, for faster start-up
 
         error = describe_typo(text, hidden=edit.echoMode() != QLineEdit.EchoMode.Normal)
         if bool(error) != bool(note.text()):

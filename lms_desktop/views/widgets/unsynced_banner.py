@@ -14,8 +14,8 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.widgets.status_bar import StatusMessage
 
 if TYPE_CHECKING:
-    from lms_desktop.client.link import Event
-    from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.client.connection.link import Event
+    from lms_desktop.client.connection.node_client import NodeClient
     from lms_desktop.protocol.local import NodeStatus
 
 WARNING_DELAY_MS = 3000
@@ -81,7 +81,7 @@ class UnsyncedWorkBanner(StatusMessage):
             self._delay_timer.start()
 
     def _on_event(self, event: Event) -> None:
-        from lms_desktop.client.link import ConnectionChanged
+        from lms_desktop.client.connection.link import ConnectionChanged
         from lms_desktop.protocol.local import StatusChanged
 
         match event:

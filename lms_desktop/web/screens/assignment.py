@@ -11,8 +11,8 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time
 from lms_desktop.client.grading.points import format_grading
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels, partners
 from lms_desktop.client.submissions import student_assignment as api

@@ -8,7 +8,7 @@ from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress, load
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.courses.years import group_by_year
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_icon, link_host
+from lms_desktop.client.plan.plan_labels import PlanLabels, format_progress, item_icon, link_host
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.years import with_year

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple, Self
 from urllib.parse import unquote
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind, number_annotations, split_into_runs
+from lms_desktop.client.connection.transfers import TransferMeter
 from lms_desktop.client.courses.course import get_material, open_assignment
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.versions import MarkdownPageFiles, get_stored_files
@@ -21,7 +22,7 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, NodeUnreach
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.recordings import read_subtitles, recording_of
 from lms_desktop.client.formatting import format_size
-from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.grading.offline.returned_files import open_returned_files
 from lms_desktop.client.home_access.gateway_client import is_outage
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.labels import describe_annotation
@@ -30,7 +31,6 @@ from lms_desktop.client.submissions.student_assignment import (
     load_released_annotations,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.documents.text.encoding import decode_file, decode_text
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _

@@ -18,14 +18,14 @@ from lms_desktop.client.gradebook.explanation import (
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.gradebook.terms import narrow_to_term
-from lms_desktop.client.grading import own_grades
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
-from lms_desktop.client.grading.rubric_text import (
+from lms_desktop.client.grading.rubrics.rubric_text import (
     describe_adjustment,
     format_criterion_score,
     format_item_points,
 )
+from lms_desktop.client.grading.student import own_grades
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade
 from lms_desktop.i18n import _
 from lms_desktop.school.years import CURRENT_COURSES, CourseScope

@@ -3,8 +3,8 @@
 import asyncio
 
 from lms_desktop.client.grading import regrade_requests as api
-from lms_desktop.client.grading.own_answers import load_own_answers
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeSubject, RegradeThread
+from lms_desktop.client.grading.student.own_answers import load_own_answers
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,

@@ -10,13 +10,14 @@ from typing import Any, Final
 
 from lms_desktop.assessment.annotations import UNITS_PER_POINT, number_annotations
 from lms_desktop.assessment.paper.layout import DEFAULT_LONG_SIDE_PT, Box
+from lms_desktop.client.connection.transfers import TransferMeter
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import portable_name
-from lms_desktop.client.grading.own_answers import OwnAnswer, find_answer_place, load_own_answers
-from lms_desktop.client.grading.own_grades import format_released_grade
 from lms_desktop.client.grading.regrade_requests import load_regrades
+from lms_desktop.client.grading.student.own_answers import OwnAnswer, find_answer_place, load_own_answers
+from lms_desktop.client.grading.student.own_grades import format_released_grade
 from lms_desktop.client.paper.annotations import ScriptGeometry, load_script_annotations
 from lms_desktop.client.paper.own_scripts import (
     describe_missing_pages,
@@ -27,7 +28,6 @@ from lms_desktop.client.paper.own_scripts import (
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.labels import describe_annotation
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.scripts import Script, ScriptPage

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from tests.support.quiz_items import ITEMS, answers
+from tests.support.quizzes.quiz_items import ITEMS, answers
 
 PLANET = ITEMS[SingleChoice.kind()]
 ORDERED = QuizItem("Which is largest?", SingleChoice(answers(one=0, two=0, three=100), shuffle=False), 100)

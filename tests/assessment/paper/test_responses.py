@@ -16,8 +16,8 @@ from lms_desktop.assessment.paper.responses import (
     read_answers,
 )
 from lms_desktop.school.paper.scripts import ScriptPage
-from tests.support.answer_pages import scanned_page
-from tests.support.quiz_items import sample_quiz
+from tests.support.paper.answer_pages import scanned_page
+from tests.support.quizzes.quiz_items import sample_quiz
 
 KEY = sample_quiz()
 PROMPTS = KEY.content().draw(b"seed")

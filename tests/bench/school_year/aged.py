@@ -39,8 +39,8 @@ from lms_desktop.school.deadlines import DAY
 from tests.bench.school_year.builder import SNAPSHOT_INTERVAL, YearBuilder
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
 from tests.e2e.lab import has_blob
-from tests.support.migrations import ledger_migrations
-from tests.support.year_archives import archive_year
+from tests.support.recovery.year_archives import archive_year
+from tests.support.updates.migrations import ledger_migrations
 
 YEARS = 5
 WORKSTATIONS = 3

@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
 
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from tests.bench.school_year.school import TIMEOUT_S
 from tests.bench.school_year.window import MeasuredWindow, print_metrics
 

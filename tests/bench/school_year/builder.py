@@ -18,10 +18,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from lms_desktop.client import signin
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import course as courses
-from lms_desktop.client.encryption import (
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.keys.encryption import (
     EXCHANGE,
     GRADE,
     ExchangeContent,
@@ -29,11 +29,11 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.signin import signin
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, reserve_ports
 from lms_desktop.node.machine.identity import KEY_FILE
@@ -57,7 +57,7 @@ from tests.bench.school_year.school import (
     sign,
     sign_submission,
 )
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 
 CLASSES = 6
 DUE_AFTER_MS = 60_000

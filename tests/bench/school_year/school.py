@@ -13,8 +13,8 @@ from typing import ClassVar, NamedTuple
 import msgspec
 import psutil
 
-from lms_desktop.client.encryption import SUBMISSION, Recipient, SubmissionContent, encrypt_item
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.keys.encryption import SUBMISSION, Recipient, SubmissionContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.protocol.local import GetCommandResult

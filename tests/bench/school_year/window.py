@@ -12,9 +12,9 @@ from unittest.mock import patch
 
 from PySide6.QtWidgets import QTableView
 
-from lms_desktop.client import signin
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
+from lms_desktop.client.signin import signin
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.shell import Shell

@@ -8,7 +8,7 @@ import pytest
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.pasting import GradePaste, PastePlan
-from lms_desktop.client.grading.grade_sheets import RosterIds
+from lms_desktop.client.grading.offline.grade_sheets import RosterIds
 from lms_desktop.client.people.roster.matching import identifier_hash
 from lms_desktop.school.courses.courses import Course, CourseRow
 

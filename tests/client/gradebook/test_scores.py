@@ -13,8 +13,8 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school.deadlines import DAY, HOUR
 

@@ -7,9 +7,9 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.files.archives import SourceEntry
-from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.returned_files import StudentMatcher, _classify_by_name
+from lms_desktop.client.grading.offline.bulk_download import student_folder_name
+from lms_desktop.client.grading.offline.returned_files import StudentMatcher, _classify_by_name
 from tests.client.rows import student, version
 
 MIA = student(1, "mia", "Mia Larsen", versions=(version(11, 2), version(10, 1)))

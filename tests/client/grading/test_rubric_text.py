@@ -18,8 +18,8 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.grading.rubric_text import export_rubric, format_rubric, import_rubric
-from tests.support.rubrics import ARGUMENT, STYLE
+from lms_desktop.client.grading.rubrics.rubric_text import export_rubric, format_rubric, import_rubric
+from tests.support.grades.rubrics import ARGUMENT, STYLE
 
 HEADER = "criterion,type,maximum,item,points\n"
 

@@ -5,10 +5,10 @@ import time
 from pathlib import Path
 from unittest.mock import patch
 
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.protocol.local import GetStatus
 from tests.node.launcher import node_command

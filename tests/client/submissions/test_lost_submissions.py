@@ -9,14 +9,14 @@ from typing import Any, cast
 
 import pytest
 
-from lms_desktop.client.encryption import Decryptor, SubmissionContent
 from lms_desktop.client.errors import (
     ClientError,
     CommandRejectedError,
     NodeRequestError,
     NodeUnreachableError,
 )
-from lms_desktop.client.local_autosaves import LocalAutosaveStore
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore
+from lms_desktop.client.keys.encryption import Decryptor, SubmissionContent
 from lms_desktop.client.submissions import claims, lost_submissions
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor, SavedReceipt
 from lms_desktop.protocol.local import GetAbandonedSubmission, ListEarlierReceipts

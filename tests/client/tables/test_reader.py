@@ -12,7 +12,7 @@ from lms_desktop.client.people.roster.columns import suggest_mapping
 from lms_desktop.client.people.roster.files import read_tables
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.client.tables.reader import read_pasted, read_sheets
-from tests.support.workbooks import write_workbook
+from tests.support.files.workbooks import write_workbook
 
 TWO_CLASSES = {"Asha Rao": ("6 A",), "Dev Shah": ("7 A",)}
 ONE_CLASS = {"Asha Rao": ("6A",), "Dev Shah": ("6A",)}

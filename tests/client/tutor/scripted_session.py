@@ -4,9 +4,9 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from lms_desktop.client import signin
+from lms_desktop.client.connection.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.session import Session
-from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
+from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor.tutor import TutorRequest, TutorUpdate
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.trust import tutor_messages

@@ -11,7 +11,7 @@ from lms_desktop.client.tutor.practice_results import pack_results
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, from_local
 from lms_desktop.school.quizzes.practice_results import MAX_SKILL_LENGTH, PADDED_RESULTS_BYTES, PracticeResult
 from lms_desktop.wire import encode
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
 
 ZONE = "Pacific/Auckland"
 MONDAY = date(2027, 3, 1)

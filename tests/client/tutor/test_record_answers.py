@@ -11,8 +11,8 @@ from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -29,7 +29,7 @@ from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.client.tutor.scripted_session import collect_updates, scripted_session
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
-from tests.support.discussions import add_topic
+from tests.support.courses.discussions import add_topic
 
 FEEDBACK = "Say in part B why the loop ends."
 

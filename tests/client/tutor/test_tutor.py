@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignedOutError, TutorDisabledError
+from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.session import CommandRef, Session
-from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.client.tutor import conversations, tutor, tutor_settings, tutor_trials
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import TextDelta, TutorAnswered, TutorFailed, TutorRequest, TutorUpdate

@@ -1,7 +1,7 @@
 import pytest
 
 from lms_desktop.documents.paper.printing import PrintedTest
-from tests.support.paper import print_bubble_test
+from tests.support.paper.paper import print_bubble_test
 
 
 @pytest.fixture(scope="session")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.paper import print_bubble_test
+from tests.support.paper.paper import print_bubble_test
 
 
 @pytest.mark.parametrize("answer_sheet", [False, True])

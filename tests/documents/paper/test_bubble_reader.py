@@ -10,7 +10,7 @@ from lms_desktop.assessment.paper.layout import BubbleGroup
 from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.bubble_reader import read_bubbles
 from lms_desktop.documents.paper.printing import PrintedTest
-from tests.support.paper import (
+from tests.support.paper.paper import (
     Mark,
     Pen,
     add_fold,

@@ -44,9 +44,9 @@ from lms_desktop.i18n import set_language
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.locales import get_locale
 from lms_desktop.wire import decode, encode
-from tests.support.paper import Mark, cut_up, render_pages, scanner_pdf, write_copies
+from tests.support.paper.paper import Mark, cut_up, render_pages, scanner_pdf, write_copies
 from tests.support.polling import until
-from tests.support.quiz_items import ITEMS, sample_quiz
+from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
 
 MM = 720 / 25.4
 DPI = 240

@@ -21,8 +21,8 @@ from lms_desktop.documents.paper.printing import PrintedTest
 from lms_desktop.documents.paper.scan_file import MAX_SCAN_PAGES, ScanFile, ScannedPage
 from lms_desktop.errors import UserFacingError
 from lms_desktop.system.limited_process import LimitedProcess, ProcessCancelledError
-from tests.support.images import HEIC
-from tests.support.paper import (
+from tests.support.files.images import HEIC
+from tests.support.paper.paper import (
     Mark,
     Pen,
     WrittenPage,

@@ -10,10 +10,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.client import signin
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
+from lms_desktop.client.connection.timeouts import UNATTENDED
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
-from lms_desktop.client.timeouts import UNATTENDED
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
 COMMAND = (sys.executable, "-m", "tests.e2e.apps.submit_file")

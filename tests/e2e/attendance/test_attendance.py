@@ -24,9 +24,9 @@ from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import archive_course, unenrol
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.dashboard import load_instructor_overview
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import parse_exported_csv
+from lms_desktop.client.overview.dashboard import load_instructor_overview
 from lms_desktop.client.people.people import list_accounts, reinvite
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
@@ -40,11 +40,11 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.attendance import enrol_class, mark_lesson
-from tests.support.backups import back_up, restore_school
-from tests.support.orphans import abandoned_history
+from tests.support.courses.attendance import enrol_class, mark_lesson
+from tests.support.people.staff import add_co_teacher
 from tests.support.polling import eventually
-from tests.support.staff import add_co_teacher
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history
 
 
 @async_test

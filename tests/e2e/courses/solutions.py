@@ -6,7 +6,7 @@ from lms_desktop.client.courses import copy, course
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, Solutions
 from tests.e2e.lab import Classroom
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 
 SECRET = "The answer to task 1 is forty-two."
 

@@ -29,8 +29,8 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, store_scheme
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, duplicate, post_to_course
-from lms_desktop.client.grading.comment_bank import save_comment
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.feedback.comment_bank import save_comment
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.records import load_records
@@ -47,8 +47,8 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
 from tests.e2e.lab import DAY_MS, Classroom
-from tests.support.quiz_items import ITEMS
-from tests.support.rubrics import RUBRIC
+from tests.support.grades.rubrics import RUBRIC
+from tests.support.quizzes.quiz_items import ITEMS
 
 CATEGORIES = (GradeCategory("Homework", 5000), GradeCategory("Tests", 5000))
 

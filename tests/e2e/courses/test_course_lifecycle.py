@@ -6,14 +6,15 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client import dashboard, signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.course import CourseDetails
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError, SignInError
 from lms_desktop.client.files import blobs
+from lms_desktop.client.overview import dashboard
+from lms_desktop.client.overview.search import build_index, find_matches
 from lms_desktop.client.people import people
-from lms_desktop.client.search import build_index, find_matches
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.courses import Course
@@ -22,7 +23,7 @@ from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, POINTS, Classroom, new_assignment, read_single_file, submit_file
-from tests.support.course_items import add_material, archive_assignment, archive_material
+from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.polling import eventually
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import ActiveAlarm, NodeStatus

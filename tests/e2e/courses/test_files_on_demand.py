@@ -18,7 +18,7 @@ from lms_desktop.school.courses.materials import Material, MaterialArchive
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.manifest import Manifest
 from tests.e2e.lab import has_blob, read_single_file, sign_in, submit_file, temporary_classroom
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 
 

@@ -9,12 +9,12 @@ import pytest
 
 from lms_desktop.client.courses import extensions, staff
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.keys.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -24,7 +24,7 @@ from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
-from tests.support.staff import add_assistant, save_group
+from tests.support.people.staff import add_assistant, save_group
 
 SUBMISSION_PDF = resource("courses", "reefs.pdf")
 

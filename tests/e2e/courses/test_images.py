@@ -9,22 +9,22 @@ from pathlib import Path
 import pytest
 from PIL import ExifTags, Image
 
-from lms_desktop.client import signin
 from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people import people
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.images import list_image_uploads
 from lms_desktop.school.courses.materials import Material, current_file_sizes
 from lms_desktop.text.markdown import read_image_url
 from tests.e2e.lab import Classroom, has_blob
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.disk_scan import find_secrets, samples
-from tests.support.images import png
+from tests.support.files.images import png
+from tests.support.machines.disk_scan import find_secrets, samples
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_school
 
 
 def test_image_is_secret_in_a_draft_prefetched_once_published_and_erasable(classroom: Classroom) -> None:

@@ -10,7 +10,6 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
-from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.images import read_image
@@ -24,6 +23,7 @@ from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
 from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.people import people
+from lms_desktop.client.plan.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
@@ -36,8 +36,9 @@ from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.support.books import openstax_book
-from tests.support.course_exports import (
+from tests.support.courses.course_imports import import_new, read, titles
+from tests.support.files.books import openstax_book
+from tests.support.files.course_exports import (
     DUE_S,
     MoodleBackup,
     canvas_course,
@@ -46,9 +47,8 @@ from tests.support.course_exports import (
     png,
     quiz_slots,
 )
-from tests.support.course_imports import import_new, read, titles
-from tests.support.disk_scan import find_secrets
-from tests.support.scheduled_quizzes import WATER
+from tests.support.machines.disk_scan import find_secrets
+from tests.support.quizzes.scheduled_quizzes import WATER
 
 
 @pytest.fixture

@@ -18,7 +18,6 @@ from lms_desktop.assessment.grading_scheme import (
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.client.bulk_publishing import delete_draft, publish_items
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.courses.placement import Placement, move
@@ -32,7 +31,7 @@ from lms_desktop.client.courses.scheme import (
 )
 from lms_desktop.client.gradebook.settings import save_manual_column
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.import_export.importer import (
     CourseImport,
     ImportExportReport,
@@ -41,6 +40,7 @@ from lms_desktop.client.import_export.importer import (
 )
 from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.import_export.reading import CheckedCourse
+from lms_desktop.client.plan.bulk_publishing import delete_draft, publish_items
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.records import load_records
@@ -56,10 +56,10 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom
 from tests.e2e.laptop import add_laptop
 from tests.support.async_tests import async_test
-from tests.support.course_imports import titles
-from tests.support.rubrics import LENIENT, RUBRIC
-from tests.support.script_grading import grade
-from tests.support.staff import add_co_teacher
+from tests.support.courses.course_imports import titles
+from tests.support.grades.rubrics import LENIENT, RUBRIC
+from tests.support.paper.script_grading import grade
+from tests.support.people.staff import add_co_teacher
 
 WORK = Assignment("Work", "", None, NO_DUE_DATE, "UTC", 2000)
 QUESTION = QuizItem("Ice floats.", TrueFalse(True), category="Water")

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.audit.erasure import erase
-from lms_desktop.client.bulk_publishing import delete_draft, publish_items, unpublish_item
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.plan.bulk_publishing import delete_draft, publish_items, unpublish_item
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.recovery import restorer
@@ -27,9 +27,9 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import Classroom, temporary_classroom
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
-from tests.support.saved_work import Events
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
+from tests.support.recovery.saved_work import Events
 
 
 async def entries(session: Session, course: int) -> list[tuple[int, str]]:

@@ -17,9 +17,9 @@ from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import Classroom
 from tests.school.sample_assignments import ESSAY
 from tests.school.world import fake_encrypted_item
-from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
-from tests.support.rubrics import RUBRIC
+from tests.support.files.archives import export_archive
+from tests.support.grades.rubrics import RUBRIC
 
 
 async def restore_oldest(room: Classroom, text: str, count: int = 1) -> None:

@@ -13,7 +13,7 @@ from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.tutor.tutor import TutorMode
 from tests.e2e.courses.solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 
 
 async def publish_drafts(classroom: Classroom, number: int) -> course.CourseDetails:

@@ -4,15 +4,15 @@ import asyncio
 
 import pytest
 
-from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.keys.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
 from lms_desktop.school.people.recovery_kit import list_kits
 from tests.e2e.lab import Classroom, new_assignment
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
 
 

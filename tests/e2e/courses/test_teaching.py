@@ -12,7 +12,6 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client import dashboard, inbox
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions, staff, versions
 from lms_desktop.client.courses import copy as course_copy
@@ -24,11 +23,12 @@ from lms_desktop.client.errors import (
     EditConflictError,
     InvalidInputError,
 )
-from lms_desktop.client.grading import comment_bank
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview import dashboard, inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
@@ -58,7 +58,7 @@ from tests.e2e.lab import (
     submit_file,
 )
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.course_items import add_material, archive_assignment
+from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 

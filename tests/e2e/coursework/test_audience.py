@@ -16,8 +16,8 @@ from lms_desktop.client.courses.overrides import load_accommodations, load_overr
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -32,9 +32,9 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
 from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
 
 
 async def schedule_for_first_student(room: Classroom) -> int:

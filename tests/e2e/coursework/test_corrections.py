@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.audit.erasure import erase
-from lms_desktop.client.bulk_publishing import post_items
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.materials import edit_section, get_section
@@ -36,10 +35,11 @@ from lms_desktop.client.coursework.links import find_linked_courses
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
+from lms_desktop.client.plan.bulk_publishing import post_items
 from lms_desktop.client.programming.suites import load_suite, save_suite
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
@@ -54,13 +54,13 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file, sign_in
-from tests.support.course_items import archive_material
-from tests.support.discussions import texts, topic_content
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
+from tests.support.courses.course_items import archive_material
+from tests.support.courses.discussions import texts, topic_content
+from tests.support.grades.rubrics import LENIENT, RUBRIC
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS
-from tests.support.rubrics import LENIENT, RUBRIC
-from tests.support.saved_work import Events
+from tests.support.quizzes.quiz_items import ITEMS
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
+from tests.support.recovery.saved_work import Events
 
 ITEM = 7
 """The plan ID."""

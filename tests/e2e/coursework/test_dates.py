@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.client.bulk_publishing import post_items
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import add_assignment, create_course, get_assignment
 from lms_desktop.client.courses.dates import shift_by_days
@@ -18,6 +17,7 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
 from lms_desktop.client.import_export.reading import read_course
+from lms_desktop.client.plan.bulk_publishing import post_items
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -27,7 +27,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, MINUTE, NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom, submit_file
-from tests.support.course_exports import DUE_S, MoodleBackup, pack
+from tests.support.files.course_exports import DUE_S, MoodleBackup, pack
 
 Dates = tuple[int | None, int, int | None]
 

@@ -19,7 +19,7 @@ from lms_desktop.client.courses.scheme import load_scheme, store_scheme
 from lms_desktop.client.coursework.posting import PostTarget, duplicate, post_to_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
@@ -34,11 +34,11 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
-from tests.support.discussions import topic_content
-from tests.support.images import png
+from tests.support.courses.discussions import topic_content
+from tests.support.files.images import png
+from tests.support.grades.rubrics import RUBRIC
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS
-from tests.support.rubrics import RUBRIC
+from tests.support.quizzes.quiz_items import ITEMS
 
 
 async def parallel_course(staff: Session) -> int:

@@ -13,9 +13,9 @@ from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.discussions import moderation
 from lms_desktop.client.discussions.keys import TopicKeyring
 from lms_desktop.client.discussions.topics import load_discussion, report_post
-from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import encrypt_item
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.school import limits
@@ -27,7 +27,7 @@ from lms_desktop.school.encrypted_items import ItemPlaintext, WrappedKey
 from lms_desktop.trust.item_encryption import generate_item_key
 from tests.e2e.lab import Classroom, sign_in
 from tests.support.async_tests import async_test
-from tests.support.discussions import (
+from tests.support.courses.discussions import (
     add_topic,
     crack_posts,
     post,
@@ -36,8 +36,8 @@ from tests.support.discussions import (
     texts,
     topic_content,
 )
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
 
 DAMAGED = "This post is damaged and cannot be read."
 

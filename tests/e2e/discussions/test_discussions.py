@@ -24,8 +24,8 @@ from lms_desktop.client.discussions.topics import (
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
@@ -43,8 +43,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.gateway.support import open_home
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_latest
-from tests.support.discussions import (
+from tests.support.courses.discussions import (
     add_topic,
     crack_posts,
     post,
@@ -53,8 +52,9 @@ from tests.support.discussions import (
     texts,
     topic_content,
 )
-from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 AWAITS_KEY = "You can read this post once an instructor has signed in."
 

@@ -15,24 +15,24 @@ from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.gradebook import changes, editing, settings
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.node.launcher import node_command
-from tests.support.course_items import archive_assignment
-from tests.support.exams import open_exam
-from tests.support.gradebook import add_column, edit, load, paste, percents, release, set_scheme
-from tests.support.quiz_items import sample_quiz
+from tests.support.courses.course_items import archive_assignment
+from tests.support.grades.gradebook import add_column, edit, load, paste, percents, release, set_scheme
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 
 
 async def seen(room: Classroom, assignment: int) -> tuple[int | None, int]:

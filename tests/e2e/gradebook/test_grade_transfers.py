@@ -15,10 +15,10 @@ from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, 
 from lms_desktop.client.gradebook import editing, grade_transfers, settings
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import timing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -35,12 +35,12 @@ from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.exams import open_exam
-from tests.support.gradebook import add_column, paste, percents, plan_paste, release, set_scheme
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.grades.gradebook import add_column, paste, percents, plan_paste, release, set_scheme
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 
 async def move_mia(old: Classroom) -> Classroom:

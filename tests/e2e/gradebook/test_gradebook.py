@@ -13,7 +13,6 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, 
 from lms_desktop.cli import verify
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, extensions, staff
-from lms_desktop.client.dashboard import load_student_overview
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.explanation import explain_items
@@ -21,10 +20,11 @@ from lms_desktop.client.gradebook.export import GradebookFormat, export_gradeboo
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import _sign_line, create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
-from lms_desktop.client.grading.grade_csv import export_grades, preview_import
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.offline.grade_csv import export_grades, preview_import
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.dashboard import load_student_overview
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
@@ -34,10 +34,10 @@ from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
-from tests.support.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
-from tests.support.orphans import abandoned_history, session_at
-from tests.support.pdf_text import page_text
+from tests.support.files.pdf_text import page_text
+from tests.support.grades.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
 from tests.support.polling import eventually
+from tests.support.recovery.orphans import abandoned_history, session_at
 from tests.support.small_school.gradebook import seed_gradebook
 
 

@@ -21,10 +21,10 @@ from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.settings import parse_holidays
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
@@ -38,11 +38,11 @@ from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import COURSE, ONE_NODE, Classroom, copy_classroom
 from tests.gateway.support import open_home
 from tests.node.launcher import node_command, set_clock
-from tests.support.exams import open_exam
-from tests.support.gradebook import edit, load, percents, release, set_scheme
-from tests.support.quiz_items import sample_quiz
+from tests.support.grades.gradebook import edit, load, percents, release, set_scheme
+from tests.support.grades.terms import define_terms
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.support.templates import Templates
-from tests.support.terms import define_terms
 
 OLD = GradingScheme(late=LatePolicy(2000))
 NEW = GradingScheme(late=LatePolicy(2000, excuses_granted_time=True))

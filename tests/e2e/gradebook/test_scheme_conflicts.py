@@ -15,9 +15,9 @@ from lms_desktop.client.gradebook.scheme_conflicts import (
 from lms_desktop.client.gradebook.settings import save_scheme
 from tests.e2e.lab import Classroom
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.support.gradebook import add_column
-from tests.support.staff import add_co_teacher
-from tests.support.terms import define_terms
+from tests.support.grades.gradebook import add_column
+from tests.support.grades.terms import define_terms
+from tests.support.people.staff import add_co_teacher
 
 SCALE = (ScaleStep("Pass", 5000), ScaleStep("Fail", 0))
 

@@ -22,8 +22,8 @@ from lms_desktop.client.gradebook.export import export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.terms import narrow_to_term
-from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -36,12 +36,12 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.lab import DAY_MS, Classroom
-from tests.support.course_imports import import_new
-from tests.support.gradebook import add_column, load, paste, release, set_scheme
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.courses.course_imports import import_new
+from tests.support.grades.gradebook import add_column, load, paste, release, set_scheme
+from tests.support.grades.report_cards import add_tutor_group, issue_all
+from tests.support.grades.terms import define_terms, suggest_next_year
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all
-from tests.support.terms import define_terms, suggest_next_year
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 
 async def term_totals(room: Classroom, session: Session | None = None) -> list[int | None]:

@@ -14,23 +14,23 @@ import pytest
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.client.calendar import load_calendar
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.submission_list import export_submission_list, load_submission_list
-from lms_desktop.client.dashboard import load_instructor_overview, load_student_overview
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.grade_transfers import list_offerable
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grade_csv import export_grades
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release
-from lms_desktop.client.grading.resubmission import return_for_resubmission
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.offline.grade_csv import export_grades
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.resubmission import return_for_resubmission
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.messages.sending import list_non_submitters
+from lms_desktop.client.overview.calendar import load_calendar
+from lms_desktop.client.overview.dashboard import load_instructor_overview, load_student_overview
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import load_live_attempts
@@ -50,12 +50,12 @@ from lms_desktop.views.grading.submission_details import describe_work
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.workspaces.live_class import LiveRow
 from tests.e2e.lab import Classroom, submit_claiming, submit_file
-from tests.support.archives import export_archive
-from tests.support.gradebook import set_scheme
-from tests.support.quiz_items import sample_quiz
-from tests.support.script_grading import grade, grading_row, release_all
-from tests.support.scripts import give_script
-from tests.support.terms import define_terms
+from tests.support.files.archives import export_archive
+from tests.support.grades.gradebook import set_scheme
+from tests.support.grades.terms import define_terms
+from tests.support.paper.script_grading import grade, grading_row, release_all
+from tests.support.paper.scripts import give_script
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.web.phone import Phone, with_phone
 from tests.web.tab import Tab
 

@@ -17,8 +17,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from tests.e2e.lab import DAY_MS, Classroom
-from tests.support.gradebook import release
-from tests.support.terms import define_terms, suggest_next_year
+from tests.support.grades.gradebook import release
+from tests.support.grades.terms import define_terms, suggest_next_year
 
 
 async def add_course(room: Classroom, title: str, *work: tuple[int, int, int]) -> int:

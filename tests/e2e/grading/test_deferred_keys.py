@@ -11,13 +11,13 @@ from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.errors import DeferredKeyError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -32,12 +32,12 @@ from lms_desktop.school.years import CourseScope
 from tests.e2e.lab import Classroom, read_single_file, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_school
-from tests.support.newcomers import InvitedStudent, enrol_newcomer
-from tests.support.orphans import abandoned_history, grading_row
+from tests.support.grades.terms import finish_current_year
+from tests.support.paper.returned_scripts import release_grade, return_quiz
+from tests.support.people.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.polling import eventually
-from tests.support.returned_scripts import release_grade, return_quiz
-from tests.support.terms import finish_current_year
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, grading_row
 
 
 @pytest.fixture

@@ -7,14 +7,14 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
-from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
+from lms_desktop.client.plan.bulk_publishing import publish_items
 from lms_desktop.client.programming.suites import load_suite, save_suite
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
@@ -25,8 +25,8 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.programming.code_tests import VisibleCodeTests
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import COURSE, Classroom
-from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 TEST = Assignment("Test", "", None, NO_DUE_DATE, "UTC", 1000)
 RUBRIC = Rubric((Criterion(1, "Finds that x is 17.25", CriterionKind.POINTS, 1000),))

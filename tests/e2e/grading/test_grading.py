@@ -14,7 +14,6 @@ import pytest
 
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses import staff as staff_api
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -24,15 +23,17 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.gradebook.export import export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, returned_files
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
-from lms_desktop.client.grading.grade_csv import ImportState
 from lms_desktop.client.grading.grade_drafts import GradeLocks, resolve_grade_conflict, save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.returned_files import ReturnState
+from lms_desktop.client.grading.offline import bulk_download, grade_csv, returned_files
+from lms_desktop.client.grading.offline.grade_csv import ImportState
+from lms_desktop.client.grading.offline.returned_files import ReturnState
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, School, Session
@@ -47,7 +48,7 @@ from tests.e2e.lab import (
     sign_in,
     submit_file,
 )
-from tests.support.disk_scan import find_secrets, samples
+from tests.support.machines.disk_scan import find_secrets, samples
 from tests.support.templates import Templates
 
 NAMES = (("nul", '=cmd|"/c calc"!A0 <b>&: .'), ("long", "名" * 200))

@@ -31,11 +31,11 @@ from lms_desktop.school.records import RecordContent
 from lms_desktop.school.report_cards.term_reports import TermDraft
 from tests.e2e.lab import Classroom
 from tests.e2e.laptop import Laptop, add_laptop
-from tests.support.accounts import reset
 from tests.support.async_tests import async_test
-from tests.support.attendance import mark_lesson
-from tests.support.held_changes import add_departed_colleague, hold_grade
-from tests.support.script_grading import grade, grading_row
+from tests.support.courses.attendance import mark_lesson
+from tests.support.paper.script_grading import grade, grading_row
+from tests.support.people.accounts import reset
+from tests.support.people.held_changes import add_departed_colleague, hold_grade
 
 LESSON = LessonKey(date(2026, 9, 1))
 

@@ -13,20 +13,20 @@ from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grade_csv import import_grades, preview_import
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.inbox import InboxItem, load_inbox
+from lms_desktop.client.grading.offline.grade_csv import import_grades, preview_import
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.overview.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.limits import MAX_TEXT_LENGTH
 from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
-from tests.support.gradebook import add_column, load, paste, percents, plan_paste, release
+from tests.support.grades.gradebook import add_column, load, paste, percents, plan_paste, release
 
 WEEKENDS = [
     ({"saturday": 7}, 7),

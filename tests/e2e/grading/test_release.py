@@ -8,10 +8,10 @@ import pytest
 
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grade_release
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.release import grade_release
+from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.grading.annotations import AnnotationBatch

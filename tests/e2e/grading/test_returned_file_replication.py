@@ -3,12 +3,12 @@
 import asyncio
 from pathlib import Path
 
-from lms_desktop.client.encryption import FeedbackFiles
 from lms_desktop.client.files import preflight
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.keys.encryption import FeedbackFiles
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.grading.grades import get_grade_file

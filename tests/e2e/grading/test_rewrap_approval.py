@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role

@@ -3,8 +3,8 @@
 import pytest
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading import rewrap
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.key_sharing import rewrap
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.node.consensus.proposals import QUOTA_BYTES
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment
@@ -14,9 +14,9 @@ from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, Rewra
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from tests.e2e.lab import Classroom
 from tests.school.world import fake_encrypted_item, seed, signing_key_for
-from tests.support.accounts import reset
 from tests.support.async_tests import async_test
-from tests.support.script_grading import grade, release_all
+from tests.support.paper.script_grading import grade, release_all
+from tests.support.people.accounts import reset
 
 
 @pytest.mark.parametrize("count", [1, limits.MAX_REWRAPS_PER_COMMAND])

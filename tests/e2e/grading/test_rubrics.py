@@ -14,19 +14,20 @@ from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import regrade_requests, rubrics
-from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore
+from lms_desktop.client.grading import regrade_requests
+from lms_desktop.client.grading.feedback.annotation_store import AnnotationEdit, AnnotationStore
 from lms_desktop.client.grading.grade_drafts import save_grade_draft, save_rescored_drafts
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.resources import resource
@@ -36,10 +37,10 @@ from lms_desktop.school.grading.grades import list_grades_by_id
 from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.grades.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
 from tests.support.polling import eventually
-from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 WORK = resource("courses", "sample-halving-1.pdf")
 

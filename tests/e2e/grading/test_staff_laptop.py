@@ -7,11 +7,12 @@ from pathlib import Path
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import announcements, course, versions
 from lms_desktop.client.files import preflight
-from lms_desktop.client.grading import returned_files, rubrics
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubrics import rubrics
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
     load_assignment_details,
@@ -25,7 +26,7 @@ from lms_desktop.school.machines.machines import list_machines
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, read_single_file, sign_in, submit_file
 from tests.e2e.laptop import activate, add_laptop, is_ready
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 
 RUBRIC = Rubric((Criterion(1, "Work", CriterionKind.LEVELS, POINTS, (RubricItem(1, "Good", POINTS),)),))

@@ -13,17 +13,18 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.courses import staff
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing
-from lms_desktop.client.grading import bulk_download, grade_csv, returned_files, rubrics
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
-from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.offline import bulk_download, grade_csv, returned_files
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.programming import autograding as autograding
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -35,9 +36,9 @@ from lms_desktop.school.machines.lifecycle import Void
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, submit_file
 from tests.e2e.laptop import add_laptop
 from tests.node.launcher import node_command, set_clock
-from tests.support.exams import open_exam
-from tests.support.gradebook import load, paste, percents, release, set_scheme
-from tests.support.quiz_items import sample_quiz
+from tests.support.grades.gradebook import load, paste, percents, release, set_scheme
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.support.templates import Templates
 
 

@@ -32,7 +32,7 @@ from tests.e2e.gui.driver import run_in_qt_loop
 from tests.e2e.gui.keyboard_driver import KeyboardDriver
 from tests.e2e.lab import submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.fast_kdf import derive_quickly, use_kdf
 from tests.support.name_order import sort_by_first_name
 from tests.support.polling import eventually

@@ -17,7 +17,7 @@ from lms_desktop.views.screen.page import Route
 from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
 from tests.e2e.lab import create_classroom, submit_file
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.small_school.programming import SUBMISSIONS, seed_programming
 from tests.views.school import add_nodes, open_window

@@ -18,8 +18,8 @@ from PySide6.QtWidgets import QApplication, QTextBrowser
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.courses import course as courses
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
@@ -32,8 +32,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.people.people import list_people
 from tests.e2e.gui.driver import run_in_qt_loop
 from tests.e2e.gui.keyboard_driver import MAX_TAB_PRESSES, KeyboardDriver
-from tests.support.exams import open_exam
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam
 from tests.views.camera import find_loaded_dialog
 from tests.views.school import open_window
 

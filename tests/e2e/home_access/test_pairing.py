@@ -20,10 +20,10 @@ from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from tests.e2e.home_access.devices import claim, enable_access
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.disk_scan import find_secrets
-from tests.support.orphans import abandoned_history
+from tests.support.machines.disk_scan import find_secrets
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history
 
 
 def test_code_from_another_computer_works_once_and_revoking_erases_the_grant(

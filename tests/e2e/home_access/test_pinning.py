@@ -21,7 +21,7 @@ from lms_desktop.trust.primitives import SigningKey
 from tests.client import pdfs
 from tests.e2e.home_access.devices import enable_access
 from tests.e2e.lab import Classroom, new_assignment, submit_file
-from tests.support.devices import grant_device
+from tests.support.people.devices import grant_device
 
 
 async def pair(classroom: Classroom, folder: Path) -> Session:

@@ -10,8 +10,8 @@ import pytest
 
 from lms_desktop.client.errors import SignInError
 from lms_desktop.client.home_access.devices import GRANT_DAYS, load_devices
+from lms_desktop.client.home_access.school_sign_in import MAX_HOME_FOLDERS, link_account, sign_in_with_account
 from lms_desktop.client.home_access.settings import save_access_settings
-from lms_desktop.client.school_sign_in import MAX_HOME_FOLDERS, link_account, sign_in_with_account
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.home_access.devices import DeviceRenew, get_grant

@@ -11,8 +11,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.support.network import REQUIREMENTS, Shape, can_use_namespaces
-from tests.support.two_rooms import Computer, TwoRoomSchool, two_room_school
+from tests.support.machines.network import REQUIREMENTS, Shape, can_use_namespaces
+from tests.support.machines.two_rooms import Computer, TwoRoomSchool, two_room_school
 
 CLASSROOM = "PQ"
 MATERIAL_BYTES = 3_000_000

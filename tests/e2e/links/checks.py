@@ -11,9 +11,9 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from tests.e2e.lab import WAIT_S, has_blob, read_single_file, sha256_of, sign_in, submit_file
-from tests.support.network import Link
+from tests.support.machines.network import Link
+from tests.support.machines.two_rooms import POLL_S, Computer, TwoRoomSchool
 from tests.support.polling import eventually
-from tests.support.two_rooms import POLL_S, Computer, TwoRoomSchool
 
 MB = 1_000_000
 

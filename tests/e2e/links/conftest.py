@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.network import REQUIREMENTS, can_use_namespaces
+from tests.support.machines.network import REQUIREMENTS, can_use_namespaces
 
 
 @pytest.fixture(scope="package", autouse=True)

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.links.checks import assert_stored, submit_durably
-from tests.support.network import Shape
-from tests.support.two_rooms import two_room_school
+from tests.support.machines.network import Shape
+from tests.support.machines.two_rooms import two_room_school
 
 pytestmark = pytest.mark.slow
 

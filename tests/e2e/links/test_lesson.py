@@ -7,22 +7,22 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.connection.timeouts import INTERACTIVE
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
-from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.e2e.lab import WAIT_S, sign_in
 from tests.e2e.links.checks import MB, assert_stored, chosen_storage_node, submit_durably
 from tests.support.async_tests import async_test
-from tests.support.exams import EXAM, open_exam
-from tests.support.network import PERFECT, Shape
+from tests.support.machines.network import PERFECT, Shape
+from tests.support.machines.two_rooms import TwoRoomSchool, read_material, two_room_school
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
-from tests.support.two_rooms import TwoRoomSchool, read_material, two_room_school
+from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 
 pytestmark = pytest.mark.slow
 CLASSROOM = "PQRSTU"

@@ -13,11 +13,11 @@ from lms_desktop.node.storage.database import LEDGER_FILE
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.links.checks import MB, assert_stored, submit_durably, wait_for_traffic
 from tests.support.async_tests import async_test
-from tests.support.course_items import add_material
-from tests.support.link_delay import delayed
-from tests.support.network import DOWN, Shape
+from tests.support.courses.course_items import add_material
+from tests.support.machines.link_delay import delayed
+from tests.support.machines.network import DOWN, Shape
+from tests.support.machines.two_rooms import Computer, TwoRoomSchool, read_material, two_room_school
 from tests.support.polling import eventually
-from tests.support.two_rooms import Computer, TwoRoomSchool, read_material, two_room_school
 
 pytestmark = pytest.mark.slow
 SLOW = Shape(1, loss=0.01)

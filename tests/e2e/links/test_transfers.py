@@ -9,8 +9,8 @@ import pytest
 from lms_desktop.client.errors import NodeRequestError
 from tests.e2e.links.checks import MB, assert_stored, chosen_storage_node, submit_durably, wait_for_traffic
 from tests.support.async_tests import async_test
-from tests.support.network import DOWN, Shape
-from tests.support.two_rooms import read_material, two_room_school
+from tests.support.machines.network import DOWN, Shape
+from tests.support.machines.two_rooms import read_material, two_room_school
 
 pytestmark = pytest.mark.slow
 CLASSROOM = "PQRSTU"

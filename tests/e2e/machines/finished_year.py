@@ -12,10 +12,10 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from tests.e2e.lab import Classroom, read_single_file, submit_file
+from tests.support.grades.terms import define_terms
+from tests.support.paper.returned_scripts import release_grade
 from tests.support.polling import eventually, until
-from tests.support.returned_scripts import release_grade
-from tests.support.terms import define_terms
-from tests.support.year_archives import (
+from tests.support.recovery.year_archives import (
     write_copies,
 )
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.machines import setup
 from lms_desktop.client.machines.setup import SetupStage
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import SCHOOL, DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key

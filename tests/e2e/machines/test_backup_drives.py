@@ -20,10 +20,10 @@ from lms_desktop.protocol.local import BackupContents, BackupState
 from lms_desktop.system import filesystem
 from tests.e2e.lab import Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_latest
-from tests.support.drives import mounted_fat, needs_fat
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import mounted_fat, needs_fat
+from tests.support.machines.drives import stick as stick
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_latest
 
 
 def to_stick(session: Session, folder: Path) -> BackupContents:

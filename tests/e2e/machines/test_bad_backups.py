@@ -12,12 +12,12 @@ from msgspec.structs import replace
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.format import BackupIndex, BackupPart, PartKind
-from lms_desktop.client import signin
 from lms_desktop.client.errors import ClientError, InvalidFileError
 from lms_desktop.client.machines import setup
 from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.people.people import add_person
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.node.machine.identity import KEY_FILE, start_boot
@@ -26,7 +26,7 @@ from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
+from tests.support.recovery.backups import back_up, restore_school
 from tests.support.templates import Template, Templates
 
 UNKNOWN_SIGNER = SigningKey(bytes([8]) * 32)

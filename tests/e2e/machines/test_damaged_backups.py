@@ -15,16 +15,16 @@ import pytest
 from lms_desktop.backup.format import PartKind
 from lms_desktop.cli import admin
 from lms_desktop.client.recovery.unsent_work import UnsentWork
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.node.backup import last_backup
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.protocol.alarms import Alarm
 from tests.e2e.lab import Classroom, has_blob, new_assignment, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import flip_bit, flip_log_bit, last_part
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import stick as stick
 from tests.support.polling import eventually
+from tests.support.recovery.backups import flip_bit, flip_log_bit, last_part
 
 
 @pytest.fixture(autouse=True)

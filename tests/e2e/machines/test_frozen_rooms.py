@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.dashboard import load_administrator_overview
 from lms_desktop.client.machines import machines
+from lms_desktop.client.overview.dashboard import load_administrator_overview
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -19,7 +19,7 @@ from lms_desktop.school.machines.machines import list_machines, list_tokens
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, sign_in, submit_file
 from tests.node.launcher import node_command
-from tests.support.guest_machines import boot
+from tests.support.machines.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

@@ -40,9 +40,9 @@ from tests.e2e.lab import (
     sign_in,
     submit_file,
 )
-from tests.support.course_items import add_material
-from tests.support.exams import open_exam, write_essay
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam, write_essay
 from tests.support.templates import Templates
 
 RESERVED_BYTES = int(DEFAULT_RESERVE_BYTES * ESSENTIAL_RESERVE_SHARE)

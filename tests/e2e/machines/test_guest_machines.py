@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.machines import machines
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import PROVISIONING_FILE
@@ -20,7 +20,7 @@ from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, submit_file, temporary_classroom
-from tests.support.guest_machines import boot, wipe
+from tests.support.machines.guest_machines import boot, wipe
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

@@ -24,7 +24,7 @@ from lms_desktop.school.tutor.tutor import list_author_exchanges, list_conversat
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, sign_in, submit_file
 from tests.node.launcher import node_command
-from tests.support.guest_machines import boot
+from tests.support.machines.guest_machines import boot
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

@@ -27,8 +27,8 @@ from lms_desktop.trust.latest_value import LatestValue
 from tests.e2e.lab import Classroom, has_blob, new_assignment, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.backups import flip_log_bit, lose_sector, restore_latest
 from tests.support.polling import eventually
+from tests.support.recovery.backups import flip_log_bit, lose_sector, restore_latest
 
 
 async def back_up(data: Path, stick: Path) -> int:

@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from lms_desktop.client.audit import audit
-from lms_desktop.client.dashboard import load_administrator_overview
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.machines import machines
+from lms_desktop.client.overview.dashboard import load_administrator_overview
 from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.machines.machines import MachineUpdate

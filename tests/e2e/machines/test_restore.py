@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.copy import copy_course, preview_copy
@@ -17,13 +16,14 @@ from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.people.recovery_kit import prepare_appointment
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -37,9 +37,9 @@ from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_latest
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_latest
 from tests.support.small_school.gradebook import seed_gradebook
 
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
 from lms_desktop.demo.school import STUDENTS
 from lms_desktop.system.subprocesses import subprocess_environment

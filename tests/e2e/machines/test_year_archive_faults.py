@@ -11,7 +11,7 @@ from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import ClientError, InvalidFileError
 from lms_desktop.client.files.blobs import fetch_blob, get_manifest
-from lms_desktop.client.grading.returned_files import return_files
+from lms_desktop.client.grading.offline.returned_files import return_files
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.machines.year_archives import (
@@ -32,14 +32,20 @@ from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, read_work, teach_and_finish, wait_until_freed
-from tests.support.backups import back_up, repair_school
-from tests.support.drives import mounted_fat, needs_fat
-from tests.support.orphans import grading_row, session_at, wait_for_lost_changes
+from tests.support.grades.terms import define_terms
+from tests.support.machines.drives import mounted_fat, needs_fat
 from tests.support.polling import eventually, until
-from tests.support.terms import define_terms
+from tests.support.recovery.backups import back_up, repair_school
+from tests.support.recovery.orphans import grading_row, session_at, wait_for_lost_changes
+from tests.support.recovery.waits import pass_wait
+from tests.support.recovery.year_archives import (
+    archive_year,
+    attach_year,
+    ignore_progress,
+    two_drives,
+    write_copies,
+)
 from tests.support.timeouts import WAIT_S
-from tests.support.waits import pass_wait
-from tests.support.year_archives import archive_year, attach_year, ignore_progress, two_drives, write_copies
 
 
 async def start_year(room: Classroom) -> int:

@@ -14,7 +14,6 @@ import pytest
 
 from lms_desktop.backup import destination
 from lms_desktop.cli import year as year_cli
-from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -22,6 +21,7 @@ from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.machines.year_archives import free_year_files, write_year_archive
 from lms_desktop.client.machines.year_space import load_year_space
 from lms_desktop.client.personal_data.export import export_student_data
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.gateway.errors import error_reply
@@ -32,12 +32,12 @@ from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, list_parts, read_work, teach_and_finish, wait_until_freed
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, repair_school, restore_latest
-from tests.support.drills import settle
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import stick as stick
 from tests.support.polling import eventually, until
-from tests.support.waits import pass_wait
-from tests.support.year_archives import (
+from tests.support.recovery.backups import back_up, repair_school, restore_latest
+from tests.support.recovery.drills import settle
+from tests.support.recovery.waits import pass_wait
+from tests.support.recovery.year_archives import (
     archive_year,
     attach_year,
     folders_as_drives,

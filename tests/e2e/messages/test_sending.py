@@ -12,15 +12,15 @@ from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.courses import copy, course, extensions, staff
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.import_export.exporter import export_course
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import QuestionContent
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.messages.sending import SendReport
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import Course
@@ -28,9 +28,9 @@ from lms_desktop.school.messages.threads import get_thread
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, sign_in, submit_file
 from tests.support.async_tests import async_test
-from tests.support.discussions import add_topic
+from tests.support.courses.discussions import add_topic
+from tests.support.people.staff import add_colleague
 from tests.support.polling import eventually
-from tests.support.staff import add_colleague
 
 TEXT = "Your essay is missing."
 

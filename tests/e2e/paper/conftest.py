@@ -6,7 +6,7 @@ import pytest
 
 from tests.e2e.lab import Classroom
 from tests.e2e.paper.room import PaperRoom
-from tests.support.script_grading import put_on_paper
+from tests.support.paper.script_grading import put_on_paper
 
 
 @pytest.fixture

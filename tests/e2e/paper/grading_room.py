@@ -1,10 +1,10 @@
 """A classroom in which a teacher annotates, grades and releases scanned scripts."""
 
 from lms_desktop.client.batch import settle_outbox
-from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release
 from lms_desktop.client.grading.grading_list import GradingRow
+from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release
 from tests.e2e.paper.room import PaperRoom
-from tests.support import script_grading
+from tests.support.paper import script_grading
 
 
 class GradingRoom(PaperRoom):

@@ -12,7 +12,7 @@ from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import Session
 from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.lab import Classroom
-from tests.support.piles import add_scans, print_copies, read_as
+from tests.support.paper.piles import add_scans, print_copies, read_as
 
 
 @dataclass

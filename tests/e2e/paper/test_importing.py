@@ -19,8 +19,8 @@ from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import list_records
 from tests.e2e.paper.room import PaperRoom
 from tests.support.async_tests import async_test
-from tests.support.paper import print_bubble_test
-from tests.support.scripts import page_jpeg
+from tests.support.paper.paper import print_bubble_test
+from tests.support.paper.scripts import page_jpeg
 
 
 def write_pdf(path: Path, page_count: int) -> Path:

@@ -25,8 +25,8 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_question
 from lms_desktop.school.courses.courses import Course
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
-from tests.support.course_imports import import_new
-from tests.support.paper_quizzes import PLAN_ID, find_test, publish_test
+from tests.support.courses.course_imports import import_new
+from tests.support.paper.paper_quizzes import PLAN_ID, find_test, publish_test
 from tests.support.polling import eventually
 
 

@@ -15,8 +15,8 @@ from lms_desktop.client.records import read_blob
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.paper.room import PaperRoom, page_ids, problems
 from tests.support.async_tests import async_test
-from tests.support.piles import RUN, print_copies, read_as
-from tests.support.scripts import page_jpeg
+from tests.support.paper.piles import RUN, print_copies, read_as
+from tests.support.paper.scripts import page_jpeg
 
 
 @async_test

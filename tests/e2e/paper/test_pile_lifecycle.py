@@ -16,8 +16,8 @@ from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.client.paper.scripts import load_script, read_page_image
@@ -42,15 +42,15 @@ from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.paper.room import PaperRoom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
-from tests.support.attendance import enrol_class
-from tests.support.backups import back_up, restore_school
-from tests.support.orphans import abandoned_history, grading_row
-from tests.support.piles import add_scans, print_copies, read_as
+from tests.support.courses.attendance import enrol_class
+from tests.support.paper.piles import add_scans, print_copies, read_as
+from tests.support.paper.script_grading import put_on_paper
+from tests.support.paper.scripts import page_jpeg
+from tests.support.people.staff import add_assistant, save_group
 from tests.support.polling import eventually
-from tests.support.script_grading import put_on_paper
-from tests.support.scripts import page_jpeg
-from tests.support.staff import add_assistant, save_group
-from tests.support.waits import pass_wait
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, grading_row
+from tests.support.recovery.waits import pass_wait
 
 
 async def erase_person(room: PaperRoom, person: int) -> None:

@@ -20,9 +20,9 @@ from lms_desktop.client.coursework.printing import (
     store_run,
 )
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.paper.arranging import confirm_scripts
 from lms_desktop.client.paper.importing import import_scans
 from lms_desktop.client.paper.own_scripts import load_own_script
@@ -39,12 +39,12 @@ from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
-from tests.support.paper import Mark, scanner_pdf, write_copies
-from tests.support.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
-from tests.support.pdf_text import text_of
+from tests.support.files.pdf_text import text_of
+from tests.support.paper.paper import Mark, scanner_pdf, write_copies
+from tests.support.paper.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
+from tests.support.paper.script_grading import grade, grading_row, release_all
+from tests.support.people.staff import add_assistant, save_group
 from tests.support.polling import eventually
-from tests.support.script_grading import grade, grading_row, release_all
-from tests.support.staff import add_assistant, save_group
 
 CORRECT = ("Mercury", "bat", "whale")
 

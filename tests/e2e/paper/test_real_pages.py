@@ -11,12 +11,12 @@ from lms_desktop.assessment.paper.layout import BubbleGroup, PageCode
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.coursework.printing import PrintChoices, load_print_source, prepare_run, store_run
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading import quiz_scoring
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.quiz_scoring import QuizScorer, SharedScoringState
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.quizzes import quiz_scoring
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer, SharedScoringState
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.release.regrading import regrade
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import import_scans
 from lms_desktop.client.records import load_records
@@ -25,9 +25,9 @@ from lms_desktop.documents.paper.printing import PrintOptions
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from tests.e2e.lab import Classroom
 from tests.e2e.paper.room import PaperRoom, page_ids
-from tests.support import paper, script_grading
 from tests.support.async_tests import async_test
-from tests.support.paper_quizzes import publish_test
+from tests.support.paper import paper, script_grading
+from tests.support.paper.paper_quizzes import publish_test
 
 
 @dataclass

@@ -9,12 +9,12 @@ from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.annotation_store import AnnotationStore
-from lms_desktop.client.grading.grade_release import release_grades
+from lms_desktop.client.grading.feedback.annotation_store import AnnotationStore
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.grading.script_download import download_scripts
-from lms_desktop.client.grading.script_release import ScriptRelease, release_scripts
+from lms_desktop.client.grading.offline.script_download import download_scripts
+from lms_desktop.client.grading.release.grade_release import release_grades
+from lms_desktop.client.grading.scripts.script_release import ScriptRelease, release_scripts
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.documents import open_script
 from lms_desktop.client.people import people
@@ -29,14 +29,14 @@ from lms_desktop.school.people.people import list_accounts, list_people
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import activate, add_laptop, is_ready
 from tests.e2e.paper.grading_room import GradingRoom
-from tests.support import script_grading
 from tests.support.async_tests import async_test
-from tests.support.orphans import abandoned_history, session_at
-from tests.support.pdf_text import page_texts
-from tests.support.piles import RUN, read_as
+from tests.support.files.pdf_text import page_texts
+from tests.support.paper import script_grading
+from tests.support.paper.piles import RUN, read_as
+from tests.support.paper.scripts import give_script
+from tests.support.people.staff import add_assistant, save_group
 from tests.support.polling import eventually
-from tests.support.scripts import give_script
-from tests.support.staff import add_assistant, save_group
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 
 @pytest.fixture

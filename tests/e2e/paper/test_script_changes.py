@@ -13,9 +13,9 @@ from lms_desktop.school.submissions.work_status import WorkState
 from lms_desktop.views.gradebook.grid import cell_appearance
 from tests.e2e.lab import Classroom
 from tests.e2e.paper.grading_room import GradingRoom
-from tests.support import script_grading
 from tests.support.async_tests import async_test
-from tests.support.piles import read_as
+from tests.support.paper import script_grading
+from tests.support.paper.piles import read_as
 
 CHANGED = WorkState.SCRIPT_CHANGED
 

@@ -17,11 +17,11 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer, SharedScoringState
-from lms_desktop.client.grading.response_sources import UnscoredReason
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer, SharedScoringState
+from lms_desktop.client.grading.quizzes.response_sources import UnscoredReason
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records, save_record
@@ -36,12 +36,12 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_latest
-from tests.support.orphans import abandoned_history, session_at
+from tests.support.paper.quiz_scripts import decide, give_points, publish_on_paper, scan_script, store_script
+from tests.support.people.staff import add_assistant, save_group
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
-from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script, store_script
-from tests.support.staff import add_assistant, save_group
+from tests.support.quizzes.quiz_items import sample_quiz
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 CHOICE = "single_choice"
 RIGHT = {CHOICE: "Mercury"}

@@ -10,8 +10,8 @@ from lms_desktop.client.records import release_with_grades
 from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
+from tests.support.paper.scripts import give_script, page_jpeg
 from tests.support.polling import eventually
-from tests.support.scripts import give_script, page_jpeg
 
 
 @pytest.mark.usefixtures("room")

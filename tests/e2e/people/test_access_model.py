@@ -13,21 +13,21 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.courses.key_rotation import approve_colleague, list_colleague_approvals
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.encryption import QUESTION, QuestionContent, encrypt_item
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import QUESTION, QuestionContent, encrypt_item
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.key_holders import list_course_keys
@@ -40,13 +40,13 @@ from lms_desktop.trust.keyring import RecoveryKey
 from tests.e2e.lab import COURSE, Classroom, new_assignment, submit_file
 from tests.e2e.people.access_model import Account, Attacker, Credential, Ledger, Team
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.accounts import add_instructor, change_passphrase, reset
-from tests.support.attendance import mark_lesson
-from tests.support.backups import back_up, restore_latest
-from tests.support.exam_attempts import wait_for_quorum
+from tests.support.courses.attendance import mark_lesson
+from tests.support.paper.returned_scripts import release_grade
+from tests.support.people.accounts import add_instructor, change_passphrase, reset
+from tests.support.people.staff import save_group
 from tests.support.polling import eventually
-from tests.support.returned_scripts import release_grade
-from tests.support.staff import save_group
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.recovery.backups import back_up, restore_latest
 
 TEACHERS = ("omar", "ana", "ben")
 ASSISTANT = "tom"

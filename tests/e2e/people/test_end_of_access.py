@@ -7,12 +7,10 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.attendance.lesson_end import LessonEndFilter, end_lesson, load_lesson_ends
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, staff
 from lms_desktop.client.courses.key_rotation import approve_colleague, list_colleague_approvals
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
     CannotDecryptError,
     ClientError,
@@ -22,10 +20,11 @@ from lms_desktop.client.errors import (
     NodeRequestError,
     SignInError,
 )
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.files.local_autosaves import SavedText
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.messages import threads
-from lms_desktop.client.passphrases import (
+from lms_desktop.client.passphrases.passphrases import (
     open_earlier_keys,
     prepare_change,
     publish_change,
@@ -36,6 +35,7 @@ from lms_desktop.client.quizzes.collecting import collect_attempts
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.school.courses.announcements import Announcement
@@ -46,14 +46,14 @@ from lms_desktop.school.quizzes.bank import RevealedQuestions
 from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import COURSE, Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.accounts import add_instructor, change_passphrase, reset, sign_in_again
-from tests.support.backups import back_up, restore_latest
-from tests.support.exam_attempts import begin, history_of, texts, wait_for_quorum
-from tests.support.exams import write_essay
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
+from tests.support.people.accounts import add_instructor, change_passphrase, reset, sign_in_again
+from tests.support.people.staff import add_colleague, save_group
 from tests.support.polling import eventually
-from tests.support.saved_work import TEXT, open_workspace, quiz_answer, typed_answer, workspace_file
-from tests.support.staff import add_colleague, save_group
+from tests.support.quizzes.exam_attempts import begin, history_of, texts, wait_for_quorum
+from tests.support.quizzes.exams import write_essay
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
+from tests.support.recovery.saved_work import TEXT, open_workspace, quiz_answer, typed_answer, workspace_file
 
 REVEALED = RevealedQuestions("Revision", (7, 8))
 

@@ -9,12 +9,12 @@ import pytest
 
 from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.key_rotation import load_group_predecessor, rotate_exposed_keys
-from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.forgotten_passphrases import approve_reset
-from lms_desktop.client.grading import rewrap
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.key_sharing import rewrap
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import GradeContent, Recipient, create_key_generation
+from lms_desktop.client.passphrases.forgotten_passphrases import approve_reset
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.records import save_record
 from lms_desktop.client.report_cards.closing import close_terms
@@ -36,11 +36,11 @@ from tests.e2e.lab import Classroom
 from tests.e2e.report_cards.term_totals import autumn_totals
 from tests.e2e.report_cards.year import start_year
 from tests.e2e.rollover.next_year import start
-from tests.support.accounts import add_instructor, reset
 from tests.support.async_tests import async_test
-from tests.support.gradebook import paste, release
-from tests.support.rollover import reach_last_day
-from tests.support.staff import add_assistant, add_colleague, save_group
+from tests.support.grades.gradebook import paste, release
+from tests.support.grades.rollover import reach_last_day
+from tests.support.people.accounts import add_instructor, reset
+from tests.support.people.staff import add_assistant, add_colleague, save_group
 
 
 @contextmanager

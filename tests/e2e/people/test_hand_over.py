@@ -7,12 +7,12 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client import hand_over as api
 from lms_desktop.client.courses import course, staff
-from lms_desktop.client.dashboard import load_access_overview
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, SignInError
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.key_sharing import hand_over as api
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
+from lms_desktop.client.overview.dashboard import load_access_overview
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people, recovery_kit
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -27,8 +27,8 @@ from lms_desktop.school.people.recovery_kit import list_kits
 from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.accounts import add_instructor, reset, sign_in_again
-from tests.support.backups import back_up, restore_latest
+from tests.support.people.accounts import add_instructor, reset, sign_in_again
+from tests.support.recovery.backups import back_up, restore_latest
 
 
 def kit_of(room: Classroom) -> str:

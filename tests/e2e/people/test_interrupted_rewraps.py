@@ -5,15 +5,15 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.school.grading.grades import list_assignment_grades
 from tests.e2e.lab import Classroom
-from tests.support.accounts import reset
 from tests.support.async_tests import async_test
-from tests.support.gradebook import paste, release
+from tests.support.grades.gradebook import paste, release
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
 
 

@@ -7,11 +7,11 @@ import pytest
 
 from lms_desktop.client.errors import CannotDecryptError, SignedOutError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

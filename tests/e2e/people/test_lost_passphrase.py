@@ -5,26 +5,26 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.errors import CannotDecryptError, SignInError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.messages import threads
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school import limits
 from lms_desktop.school.grading.rewrap import StaleItemRow, list_stale_items
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, new_assignment, read_single_file, submit_file, temporary_classroom
+from tests.support.people.staff import add_colleague
 from tests.support.polling import eventually
-from tests.support.staff import add_colleague
 
 pytestmark = pytest.mark.slow
 

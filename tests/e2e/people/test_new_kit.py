@@ -8,13 +8,13 @@ from unittest.mock import AsyncMock, patch
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client import hand_over
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.key_rotation import list_kit_approvals
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import ClientError, InvalidInputError, SchoolOfflineError
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.key_sharing import hand_over
+from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.machines import machines
 from lms_desktop.client.people.old_key_grants import close_grants, list_old_key_reviews
 from lms_desktop.client.people.people import set_active
@@ -22,7 +22,7 @@ from lms_desktop.client.people.recovery_kit import prepare_appointment, prepare_
 from lms_desktop.client.records import save_record
 from lms_desktop.client.rollover.course_setup import load_pending_copies, set_up_courses
 from lms_desktop.client.session import Session
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.key_holders import CourseConfirmKit
@@ -32,13 +32,13 @@ from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.rollover.next_year import start
-from tests.support.accounts import change_passphrase, sign_in_again
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_latest
-from tests.support.kits import confirm_kit, print_kit
-from tests.support.returned_scripts import release_grade
-from tests.support.rollover import reach_last_day
-from tests.support.waits import pass_wait
+from tests.support.grades.rollover import reach_last_day
+from tests.support.paper.returned_scripts import release_grade
+from tests.support.people.accounts import change_passphrase, sign_in_again
+from tests.support.people.kits import confirm_kit, print_kit
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.waits import pass_wait
 
 
 def first_key(room: Classroom) -> str:

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.audit import audit
 from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, InvalidInputError, SignInError
 from lms_desktop.client.people import people
@@ -14,6 +13,7 @@ from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.cohorts.cohorts import list_cohorts

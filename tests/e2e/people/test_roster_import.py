@@ -16,8 +16,8 @@ from lms_desktop.client.rollover.starting import preview_rollover, start_next_ye
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from tests.e2e.lab import Classroom, sign_in
-from tests.support.gradebook import load, paste, percents, release
-from tests.support.pdf_text import page_text
+from tests.support.files.pdf_text import page_text
+from tests.support.grades.gradebook import load, paste, percents, release
 
 
 async def plan(admin: Session, *rows: str) -> RosterPlan:

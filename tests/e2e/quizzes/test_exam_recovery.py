@@ -11,7 +11,7 @@ import pytest
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import autosaves, proctoring
 from lms_desktop.client.quizzes.attempt import ACK_WAIT_S, SAVE_INTERVAL_S, resume_attempt, start_attempt
@@ -37,11 +37,11 @@ from lms_desktop.school.records import linked_blob_manifests, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.blobs.files import overwrite_object
-from tests.support.backups import back_up, restore_latest
-from tests.support.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
-from tests.support.exams import open_exam, write_essay
-from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.quizzes.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
+from tests.support.quizzes.exams import open_exam, write_essay
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses.copy import preview_copy
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import (
@@ -38,9 +38,9 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.people.people import list_accounts
 from tests.e2e.lab import Classroom, has_blob, sign_in
-from tests.support.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
-from tests.support.exams import SkippingClock, open_exam, write_essay
 from tests.support.polling import eventually
+from tests.support.quizzes.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
+from tests.support.quizzes.exams import SkippingClock, open_exam, write_essay
 from tests.support.timeouts import WAIT_S
 
 

@@ -6,13 +6,13 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import item_image
-from lms_desktop.client import signin
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
+from tests.support.recovery.backups import back_up, restore_school
 
 
 def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:

@@ -14,18 +14,18 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings, QuizSlot
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
-from lms_desktop.client import signin
 from lms_desktop.client.courses.course import edit_course, get_course
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.locale_change import preview_rereading
-from lms_desktop.client.grading import grade_csv
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.offline import grade_csv
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.people.people import reinvite
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.locales import get_locale
 from lms_desktop.school.machines.lifecycle import SchoolEdit
@@ -33,10 +33,10 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.wordlist import words_as_digits
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.exams import open_exam
-from tests.support.orphans import abandoned_history, grading_row, wait_for_lost_changes
 from tests.support.polling import eventually
+from tests.support.quizzes.exams import open_exam
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, grading_row, wait_for_lost_changes
 from tests.support.templates import Templates
 
 QUESTION = QuizItem("¿Cuántos metros hay en 25 km?", Numeric((NumericAnswer("25000"),)))

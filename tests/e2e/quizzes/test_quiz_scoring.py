@@ -11,12 +11,12 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import BatchWrite, send_all
-from lms_desktop.client.dashboard import load_instructor_overview
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import response_sources
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes import response_sources
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.dashboard import load_instructor_overview
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -31,10 +31,10 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quiz_records import QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizItemWithdraw, QuizRow
 from tests.e2e.lab import Classroom
-from tests.support.exams import open_exam, write_essay
-from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.quiz_items import answers, sample_quiz
+from tests.support.quizzes.exams import open_exam, write_essay
+from tests.support.quizzes.quiz_items import answers, sample_quiz
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 
 async def submit_essay(room: Classroom) -> QuizRow:

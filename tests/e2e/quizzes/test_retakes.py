@@ -14,11 +14,11 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.resubmission import return_for_resubmission, withdraw_resubmission
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
@@ -37,11 +37,11 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.exams import EXAM, open_exam
-from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS, sample_quiz
+from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, session_at
 
 
 async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:

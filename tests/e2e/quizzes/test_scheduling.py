@@ -13,7 +13,6 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.types.short_answer import ShortAnswer
-from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.extensions import grant_extension
@@ -25,9 +24,10 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.inbox import load_inbox
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.people import people
+from lms_desktop.client.plan import bulk_publishing as bulk
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -55,12 +55,12 @@ from lms_desktop.wire import encode
 from tests.e2e.lab import COURSE, DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
-from tests.support.exams import EXAM
-from tests.support.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.polling import eventually
-from tests.support.quiz_items import answers
-from tests.support.scheduled_quizzes import SLOT, WATER, skip_two_hours, write_quiz
+from tests.support.quizzes.exams import EXAM
+from tests.support.quizzes.quiz_items import answers
+from tests.support.quizzes.scheduled_quizzes import SLOT, WATER, skip_two_hours, write_quiz
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
 from tests.support.timeouts import WAIT_S
 
 AMMONIA = QuizItem("Write the formula of ammonia.", ShortAnswer(answers(NH3=100)))

@@ -8,12 +8,12 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.assessment.types.short_answer import ShortAnswer
-from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.courses import copy
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.plan import bulk_publishing as bulk
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
@@ -24,9 +24,9 @@ from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom
-from tests.support.exams import EXAM
-from tests.support.practice import KeepSharedQuestions
-from tests.support.quiz_items import answers
+from tests.support.quizzes.exams import EXAM
+from tests.support.quizzes.practice import KeepSharedQuestions
+from tests.support.quizzes.quiz_items import answers
 from tests.support.templates import Templates
 
 PERU = QuizItem("Capital of Peru?", ShortAnswer(answers(Lima=100)), category="Exam")

@@ -8,7 +8,7 @@ import pytest
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_attendance, school_today
-from lms_desktop.client.class_teachers import (
+from lms_desktop.client.class_setup.class_teachers import (
     find_tutor_group,
     is_records_keeper,
     set_class_teachers,
@@ -19,7 +19,7 @@ from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_mem
 from lms_desktop.client.courses.staff import provision_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grading_list import open_submission
-from lms_desktop.client.hand_over import can_open_keys, hand_over
+from lms_desktop.client.key_sharing.hand_over import can_open_keys, hand_over
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.report_cards.closing import close_terms, count_unissued
@@ -38,14 +38,14 @@ from lms_desktop.school.submissions.submissions import list_student_submissions
 from tests.e2e.lab import Classroom, read_single_file, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import add_instructor, start_year
-from tests.support.accounts import reset
 from tests.support.async_tests import async_test
-from tests.support.attendance import mark_lesson
-from tests.support.backups import back_up, restore_latest
-from tests.support.orphans import abandoned_history
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
+from tests.support.paper.returned_scripts import wait_for_sync
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
-from tests.support.returned_scripts import wait_for_sync
-from tests.support.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 
 async def restore_all(author: Session) -> list[str]:

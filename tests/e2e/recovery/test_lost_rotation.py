@@ -12,10 +12,10 @@ from lms_desktop.client.audit.rejections import (
     load_staff_notices,
 )
 from lms_desktop.client.courses.staff import set_staff
-from lms_desktop.client.encryption import QuestionContent, encrypt_item
 from lms_desktop.client.grading.grading_list import open_submission
+from lms_desktop.client.keys.encryption import QuestionContent, encrypt_item
 from lms_desktop.client.messages.threads import list_course_threads
-from lms_desktop.client.passphrases import open_earlier_keys, prepare_change, recover_earlier_work
+from lms_desktop.client.passphrases.passphrases import open_earlier_keys, prepare_change, recover_earlier_work
 from lms_desktop.client.people.access import load_dependencies
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
@@ -28,11 +28,11 @@ from lms_desktop.school.submissions.submissions import Submission, list_student_
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode
 from tests.e2e.lab import Classroom, new_assignment, read_single_file, sign_in, submit_file
-from tests.support.accounts import change_passphrase, reset, sign_in_again
 from tests.support.async_tests import async_test
-from tests.support.orphans import abandoned_history
+from tests.support.paper.returned_scripts import wait_for_sync
+from tests.support.people.accounts import change_passphrase, reset, sign_in_again
 from tests.support.polling import eventually
-from tests.support.returned_scripts import wait_for_sync
+from tests.support.recovery.orphans import abandoned_history
 
 
 async def rotate(teacher: Session, course_id: int) -> None:

@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejections import list_own_rejections, load_staff_notices
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import ClientError, SignInError
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.grading.grading_list import open_submission
-from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines.machines import create_provisioning_file
-from lms_desktop.client.passphrases import open_earlier_keys, recover_earlier_work
+from lms_desktop.client.passphrases.passphrases import open_earlier_keys, recover_earlier_work
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery.unsent_work import UnsentWork, save_copies
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions.abandoned import list_abandoned
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -28,12 +28,12 @@ from lms_desktop.school.submissions.submissions import list_student_submissions
 from tests.e2e.lab import Classroom, create_classroom, read_single_file, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support import shell
-from tests.support.accounts import change_passphrase, reset, sign_in_again
 from tests.support.async_tests import async_test
-from tests.support.backups import back_up, restore_latest
-from tests.support.orphans import abandoned_history
+from tests.support.paper.returned_scripts import wait_for_sync
+from tests.support.people.accounts import change_passphrase, reset, sign_in_again
 from tests.support.polling import eventually
-from tests.support.returned_scripts import wait_for_sync
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 
 @pytest.fixture

@@ -18,9 +18,9 @@ from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, submit_claiming, submit_file, temporary_classroom
 from tests.node.launcher import node_command
-from tests.support.orphans import abandoned_history, session_at, wait_for_lost_changes
 from tests.support.polling import eventually
-from tests.support.scheduled_quizzes import SLOT, skip_two_hours, write_quiz
+from tests.support.quizzes.scheduled_quizzes import SLOT, skip_two_hours, write_quiz
+from tests.support.recovery.orphans import abandoned_history, session_at, wait_for_lost_changes
 from tests.support.timeouts import WAIT_S
 
 

@@ -10,10 +10,11 @@ import pytest
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
-from lms_desktop.client.grading import comment_bank, returned_files
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.keys.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -32,9 +33,10 @@ from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
-from tests.support.backups import repair_school
-from tests.support.images import png
-from tests.support.orphans import (
+from tests.support.files.images import png
+from tests.support.polling import eventually
+from tests.support.recovery.backups import repair_school
+from tests.support.recovery.orphans import (
     ESSAY,
     MARKED,
     ORPHANS,
@@ -45,7 +47,6 @@ from tests.support.orphans import (
     wait_for_lost_changes,
     write_sample_changes,
 )
-from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 

@@ -16,9 +16,9 @@ from lms_desktop.node.recovery.rollback_check import FILE, load_announcement
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
-from tests.support.backups import flip_bit, flip_log_bit, repair_school
-from tests.support.drills import COMPACTED, FIVE, ONE, TWO, Drill, damage_file, has_chunk, open_drill
 from tests.support.polling import eventually
+from tests.support.recovery.backups import flip_bit, flip_log_bit, repair_school
+from tests.support.recovery.drills import COMPACTED, FIVE, ONE, TWO, Drill, damage_file, has_chunk, open_drill
 from tests.support.templates import Templates
 
 SCHOOLS = (ONE, TWO, FIVE, COMPACTED, FIVE)

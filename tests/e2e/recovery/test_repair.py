@@ -25,8 +25,9 @@ from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.trust.envelope import is_erased
 from lms_desktop.trust.keyring import RECOVERY_BYTES, RecoveryKey
 from tests.support.async_tests import async_test
-from tests.support.backups import flip_log_bit, repair_school
-from tests.support.drills import (
+from tests.support.polling import eventually
+from tests.support.recovery.backups import flip_log_bit, repair_school
+from tests.support.recovery.drills import (
     FIVE,
     ONE,
     TWO,
@@ -38,8 +39,7 @@ from tests.support.drills import (
     pad_log,
     settle,
 )
-from tests.support.orphans import session_at
-from tests.support.polling import eventually
+from tests.support.recovery.orphans import session_at
 from tests.support.templates import Templates
 
 AFTER_WEEK_ONE = {"file 2", "grade 2", "file 3", "grade 3"}

@@ -34,10 +34,10 @@ from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.trust.primitives import SigningKey
 from tests.e2e.lab import read_single_file, submit_file
 from tests.support.async_tests import async_test
-from tests.support.backups import flip_log_bit, lose_sector, repair_school
-from tests.support.drills import TWO, Drill, back_up_folder, has_chunk, open_drill, settle
-from tests.support.orphans import MARKED, NOTES, RECOVERED, grading_row, session_at
 from tests.support.polling import eventually
+from tests.support.recovery.backups import flip_log_bit, lose_sector, repair_school
+from tests.support.recovery.drills import TWO, Drill, back_up_folder, has_chunk, open_drill, settle
+from tests.support.recovery.orphans import MARKED, NOTES, RECOVERED, grading_row, session_at
 from tests.support.templates import Templates
 
 

@@ -17,9 +17,9 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.card_style import CardStyle
 from tests.e2e.lab import Classroom
-from tests.support.pdf_text import page_text
-from tests.support.report_cards import add_tutor_group
-from tests.support.terms import define_terms
+from tests.support.files.pdf_text import page_text
+from tests.support.grades.report_cards import add_tutor_group
+from tests.support.grades.terms import define_terms
 
 
 def _pdf_text(pdf: bytes) -> str:

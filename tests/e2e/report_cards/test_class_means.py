@@ -13,8 +13,8 @@ from lms_desktop.client.session import Role
 from tests.client.report_cards.sample_cards import FRANCE
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
-from tests.support.report_cards import add_tutor_group
-from tests.support.terms import define_terms
+from tests.support.grades.report_cards import add_tutor_group
+from tests.support.grades.terms import define_terms
 
 
 @pytest.mark.parametrize("is_released", [False, True], ids=["printed", "released"])

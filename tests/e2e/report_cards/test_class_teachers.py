@@ -14,7 +14,11 @@ from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.class_teachers import rename_class_page, set_class_teachers, set_records_keeper
+from lms_desktop.client.class_setup.class_teachers import (
+    rename_class_page,
+    set_class_teachers,
+    set_records_keeper,
+)
 from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses.course import get_course
@@ -22,7 +26,7 @@ from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook.settings import parse_scale
-from lms_desktop.client.hand_over import can_open_keys
+from lms_desktop.client.key_sharing.hand_over import can_open_keys
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.records import read_blob
@@ -36,9 +40,9 @@ from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, add_instructor, play
-from tests.support.attendance import mark_lesson
-from tests.support.gradebook import set_scheme
-from tests.support.report_cards import add_tutor_group, release_all
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.gradebook import set_scheme
+from tests.support.grades.report_cards import add_tutor_group, release_all
 
 
 def kit_of(room: Classroom) -> str:

@@ -18,8 +18,8 @@ from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import load_years, save_calendar, set_course_years, suggest_year_after
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import load_inbox
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_copyable_records, read_blob, save_record
 from lms_desktop.client.recovery import held_changes, lost_changes, restorer
@@ -46,14 +46,14 @@ from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.report_cards.term_totals import autumn_totals
 from tests.e2e.report_cards.year import Year, play, start_year
-from tests.support.archives import export_archive
-from tests.support.attendance import mark_lesson
-from tests.support.gradebook import paste, release, set_scheme
-from tests.support.orphans import abandoned_history
-from tests.support.partners import submit_pair_work
+from tests.support.courses.attendance import mark_lesson
+from tests.support.files.archives import export_archive
+from tests.support.grades.gradebook import paste, release, set_scheme
+from tests.support.grades.partners import submit_pair_work
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.paper.script_grading import grade
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.script_grading import grade
+from tests.support.recovery.orphans import abandoned_history
 
 OUT_OF_20 = CardStyle(scale=CardScale.TWENTY, rounding=50, uses_coefficients=True)
 

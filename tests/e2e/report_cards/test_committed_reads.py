@@ -7,7 +7,7 @@ from unittest.mock import patch
 from lms_desktop.client.audit.erasure import find_personal_content
 from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.gradebook.reports import load_book_to_sign
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import checking, signing, transcripts
 from lms_desktop.client.session import Session

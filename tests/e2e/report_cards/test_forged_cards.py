@@ -20,7 +20,7 @@ from lms_desktop.school.report_cards.term_reports import ReportedTotal, TermCorr
 from tests.e2e.lab import Classroom
 from tests.e2e.report_cards.year import Year, start_year
 from tests.support.async_tests import async_test
-from tests.support.report_cards import add_tutor_group
+from tests.support.grades.report_cards import add_tutor_group
 
 FALSE_FIGURES = TermFigures(ReportedTotal(3100))
 

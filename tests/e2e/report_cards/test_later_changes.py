@@ -19,7 +19,7 @@ from lms_desktop.client.courses.course import archive_course
 from lms_desktop.client.gradebook import editing, grade_transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.comparison import RosterOptions
@@ -44,12 +44,12 @@ from lms_desktop.school.report_cards.term_reports import ReportedTotal
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.report_cards.year import Year, play, start_year
-from tests.support.attendance import mark_lesson
-from tests.support.gradebook import add_column, paste, set_scheme
-from tests.support.orphans import abandoned_history
-from tests.support.pdf_text import page_text
+from tests.support.courses.attendance import mark_lesson
+from tests.support.files.pdf_text import page_text
+from tests.support.grades.gradebook import add_column, paste, set_scheme
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.recovery.orphans import abandoned_history
 
 
 def test_erasing_teachers_keeps_the_register_the_grades_and_the_cards(classroom: Classroom) -> None:

@@ -15,15 +15,15 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
 from lms_desktop.cli import verify
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.class_teachers import clear_class_teachers
+from lms_desktop.client.class_setup.class_teachers import clear_class_teachers
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.records import read_blob, save_record
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.report_cards import checking, class_cards, issuing, signing
@@ -57,13 +57,13 @@ from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, play
-from tests.support.attendance import mark_lesson
-from tests.support.backups import back_up, restore_school
-from tests.support.gradebook import add_column, paste, release, set_scheme
-from tests.support.orphans import abandoned_history
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.gradebook import add_column, paste, release, set_scheme
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.grades.terms import define_terms, finish_current_year
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.terms import define_terms, finish_current_year
+from tests.support.recovery.backups import back_up, restore_school
+from tests.support.recovery.orphans import abandoned_history
 
 
 def text_of(pdf: bytes) -> str:

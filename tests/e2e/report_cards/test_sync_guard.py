@@ -13,7 +13,7 @@ from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.records import save_record
 from lms_desktop.client.report_cards import closing, issuing, signing
 from lms_desktop.client.report_cards.closing import close_terms, load_unresolved
@@ -29,10 +29,10 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.report_cards.year import start_year
 from tests.support.async_tests import async_test
-from tests.support.gradebook import paste, release
-from tests.support.report_cards import issue_all, release_all
-from tests.support.rollover import reach_last_day
-from tests.support.script_grading import grade
+from tests.support.grades.gradebook import paste, release
+from tests.support.grades.report_cards import issue_all, release_all
+from tests.support.grades.rollover import reach_last_day
+from tests.support.paper.script_grading import grade
 
 
 def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom) -> None:

@@ -14,10 +14,10 @@ from lms_desktop.client.gradebook.export import GradebookFormat, export_gradeboo
 from lms_desktop.client.gradebook.grade_transfers import describe_unsettled, list_offerable
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, save_reports
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.report_cards.issuing import issue_reports, load_term_sheet
 from lms_desktop.client.report_cards.unresolved import list_unresolved
@@ -26,12 +26,12 @@ from lms_desktop.client.submissions.student_assignment import mark_grade_seen
 from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.e2e.report_cards.year import Year, start_year
-from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
-from tests.support.exams import open_exam, write_essay
-from tests.support.gradebook import load, paste, set_scheme
-from tests.support.quiz_items import sample_quiz
-from tests.support.script_grading import grade, put_on_paper, release_all
+from tests.support.files.archives import export_archive
+from tests.support.grades.gradebook import load, paste, set_scheme
+from tests.support.paper.script_grading import grade, put_on_paper, release_all
+from tests.support.quizzes.exams import open_exam, write_essay
+from tests.support.quizzes.quiz_items import sample_quiz
 
 
 async def mias_unresolved(year: Year) -> list[tuple[str, str]]:

@@ -14,9 +14,9 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.report_cards.cards import ReportCard
 from tests.e2e.lab import Classroom
-from tests.support.gradebook import paste, release
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.terms import define_terms
+from tests.support.grades.gradebook import paste, release
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.grades.terms import define_terms
 
 
 @dataclass

@@ -6,7 +6,7 @@ from lms_desktop.client.rollover.planning import RolloverChoices
 from lms_desktop.client.rollover.starting import preview_rollover, start_next_year
 from lms_desktop.school.rollover.provisioning import list_successors
 from tests.e2e.lab import Classroom
-from tests.support.rollover import LEVELS
+from tests.support.grades.rollover import LEVELS
 
 
 async def start(room: Classroom, choices: RolloverChoices | None = None) -> int:

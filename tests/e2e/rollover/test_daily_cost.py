@@ -8,17 +8,17 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.audit.rejections import count_held_changes
-from lms_desktop.client.calendar import load_calendar
-from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.courses.key_rotation import list_colleague_approvals
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.gradebook.own_totals import load_own_totals
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import load_inbox
-from lms_desktop.client.search import build_index
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview import dashboard
+from lms_desktop.client.overview.calendar import load_calendar
+from lms_desktop.client.overview.change_filter import ChangeFilter
+from lms_desktop.client.overview.inbox import load_inbox
+from lms_desktop.client.overview.search import build_index
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.my_submissions import load_submission_history
 from lms_desktop.school.years import CURRENT_COURSES

@@ -6,21 +6,21 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import archive_course, create_course, enrol
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.years import finish_year, load_years
-from lms_desktop.client.dashboard import load_access_overview, load_student_overview
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
+from lms_desktop.client.overview.dashboard import load_access_overview, load_student_overview
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.report_cards.own_cards import load_own_card
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.rewrap import REQUEST_LIFETIME_MS, list_due_past_rewraps
@@ -28,9 +28,9 @@ from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, play
-from tests.support.accounts import reset
-from tests.support.backups import back_up, restore_latest
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
+from tests.support.recovery.backups import back_up, restore_latest
 
 
 async def finish(room: Classroom) -> CourseScope:

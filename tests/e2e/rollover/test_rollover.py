@@ -14,9 +14,9 @@ from lms_desktop.client.courses.scheme import load_scheme, store_scheme
 from lms_desktop.client.courses.staff import load_recipients, set_staff
 from lms_desktop.client.courses.terms import load_closed_terms
 from lms_desktop.client.courses.years import load_years, save_calendar
-from lms_desktop.client.encryption import create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.keys.encryption import create_key_generation
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.rollover.course_setup import copy_content, load_pending_copies, set_up_courses
@@ -32,7 +32,7 @@ from lms_desktop.trust.primitives import EncryptionKey
 from tests.e2e.lab import Classroom
 from tests.e2e.rollover.next_year import start
 from tests.support.async_tests import async_test
-from tests.support.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
+from tests.support.grades.rollover import LEVELS, class_lists, publish_drafts, reach_last_day
 
 
 @async_test

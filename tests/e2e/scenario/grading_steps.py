@@ -1,16 +1,16 @@
 """Step 6: hidden drafts, a previewed release, and a regrade with its history."""
 
-from lms_desktop.client import dashboard
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.keys.encryption import GradeContent
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,

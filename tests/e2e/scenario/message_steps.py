@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.courses import sources
 from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
 from lms_desktop.client.messages import threads
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor, tutor_settings
 from lms_desktop.demo.cluster import poll_until

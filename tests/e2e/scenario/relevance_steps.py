@@ -1,8 +1,8 @@
 """Step 9: the tutor declines off-topic questions, and the student escalates to the instructor."""
 
 from lms_desktop.client.courses.sources import Source, to_citation
-from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.keys.encryption import QuestionContent
 from lms_desktop.client.messages import threads
 from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.demo.cluster import poll_until

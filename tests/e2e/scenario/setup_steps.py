@@ -7,7 +7,6 @@ from pathlib import Path
 
 from pypdf import PdfReader
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import NodeRequestError, SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -15,6 +14,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
+from lms_desktop.client.signin import signin
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.nodes import DemoNode
@@ -35,7 +35,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.trust.keyring import STAFF_PASSPHRASE_WORDS, STUDENT_PASSPHRASE_WORDS
 from tests.e2e.lab import sha256_of
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 
 POINTS = 2000
 JOIN_TIMEOUT_S = 2.0

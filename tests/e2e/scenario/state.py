@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.client import signin
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.cluster import find_leader
 from lms_desktop.demo.nodes import DemoNode, close_nodes, create_demo_nodes
 from lms_desktop.demo.school import NODE_NAMES

@@ -6,9 +6,9 @@ import json
 import os
 from pathlib import Path
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course
 from lms_desktop.client.files.printouts import RECEIPT_ATTACHMENT
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

@@ -20,7 +20,7 @@ from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.language_model import add_model, can_generate
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.tutor import scans
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.quotes import is_verbatim

@@ -30,7 +30,7 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn, ManualGrade
 from lms_desktop.school.outcomes import Changes
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment
 from tests.support.async_tests import async_test
-from tests.support.attendance import mark_lesson
+from tests.support.courses.attendance import mark_lesson
 
 
 def numbers(room: Classroom) -> list[int]:

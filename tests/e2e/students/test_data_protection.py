@@ -24,10 +24,10 @@ from lms_desktop.client.errors import (
     NodeUnreachableError,
 )
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.personal_data.export import export_student_data
@@ -36,11 +36,11 @@ from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.people.people import PersonSetActive
 from tests.e2e.lab import Classroom, submit_file
-from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
-from tests.support.attendance import mark_lesson
-from tests.support.course_exports import png
-from tests.support.leavers import leave, two_months_later
+from tests.support.courses.attendance import mark_lesson
+from tests.support.files.archives import export_archive
+from tests.support.files.course_exports import png
+from tests.support.people.leavers import leave, two_months_later
 from tests.support.polling import eventually
 
 

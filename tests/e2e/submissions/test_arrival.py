@@ -28,8 +28,8 @@ from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment, sign_in, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
-from tests.support.backups import repair_school
 from tests.support.polling import eventually
+from tests.support.recovery.backups import repair_school
 from tests.support.timeouts import WAIT_S
 
 

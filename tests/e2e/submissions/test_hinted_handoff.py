@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.machines import machines, setup
-from lms_desktop.client.signin import sign_in
+from lms_desktop.client.signin.signin import sign_in
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters

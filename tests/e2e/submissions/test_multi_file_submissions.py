@@ -8,9 +8,9 @@ import pytest
 from lms_desktop.cli import verify
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.offline import bulk_download, returned_files
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

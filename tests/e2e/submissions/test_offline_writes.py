@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.machines import machines
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import wait_for_voters
@@ -24,7 +24,7 @@ from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import DAY_MS, Classroom, edit_from_revision, new_assignment, sha256_of, submit_file
 from tests.node.launcher import TRIGGER_FILE
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

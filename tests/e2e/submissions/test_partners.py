@@ -12,20 +12,20 @@ from lms_desktop.client.audit.erasure import erase, find_personal_content
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore
-from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
+from lms_desktop.client.grading.feedback.annotation_store import AnnotationEdit, AnnotationStore
 from lms_desktop.client.grading.partners import remove_partner
-from lms_desktop.client.grading.rubrics import save_rubric
-from lms_desktop.client.inbox import load_inbox, reload_submission_items
+from lms_desktop.client.grading.release.grade_release import ReleasePreview, preview_release, release_grades
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
+from lms_desktop.client.overview.inbox import load_inbox, reload_submission_items
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.submissions.partners import name_partner
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.school.courses.assignments import GradingType
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, temporary_classroom
-from tests.support.orphans import abandoned_history, session_at, wait_for_lost_changes
-from tests.support.partners import PairWork, submit_pair_work
-from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, WEAK, apply_items
+from tests.support.grades.partners import PairWork, submit_pair_work
+from tests.support.grades.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, WEAK, apply_items
+from tests.support.recovery.orphans import abandoned_history, session_at, wait_for_lost_changes
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 

@@ -9,9 +9,9 @@ from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex, load_distributed_files
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.offline import bulk_download, returned_files
 from lms_desktop.client.submissions import claims, my_submissions, receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.workspaces.workspace import Workspace

@@ -9,15 +9,15 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.client import search
 from lms_desktop.client.courses import announcements, extensions
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.messages import threads
+from lms_desktop.client.overview import search
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import due_dates, my_submissions, receipts, submit, temp_files
 from lms_desktop.client.submissions.labels import assignment_badge

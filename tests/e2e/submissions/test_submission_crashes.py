@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
-from lms_desktop.client.local_autosaves import LocalAutosaveStore
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import submit
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import STUDENTS, wait_for_voters

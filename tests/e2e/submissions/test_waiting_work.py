@@ -11,19 +11,19 @@ import pytest
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.audit import erasure, rejections
-from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.extensions import accept_held_submission, build_override, grant_extension
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import OverrideContent
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.messages.threads import ask_instructor
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
+from lms_desktop.client.plan.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
@@ -37,13 +37,13 @@ from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import designate_gateway, submit_from_home
-from tests.support.accounts import reset
-from tests.support.backups import back_up, restore_school
-from tests.support.course_items import archive_assignment
-from tests.support.disk_scan import find_secrets
-from tests.support.exams import open_exam, write_essay
+from tests.support.courses.course_items import archive_assignment
+from tests.support.machines.disk_scan import find_secrets
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam, write_essay
+from tests.support.quizzes.quiz_items import sample_quiz
+from tests.support.recovery.backups import back_up, restore_school
 
 ESSAY = b"My essay."
 NewNode = Callable[[str], DemoNode]

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.items import PracticeHint, QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
-from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy
 from lms_desktop.client.coursework.coursework import find_coursework
@@ -25,6 +24,7 @@ from lms_desktop.client.quizzes.publishing import (
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor.practice import PracticeRound
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
@@ -36,10 +36,10 @@ from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_latest
-from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
-from tests.support.practice import publish_practice, skill_question
+from tests.support.quizzes.practice import publish_practice, skill_question
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 PUBLISHED = skill_question("Half of 4?", "Fractions")
 CORRECTED = replace(PUBLISHED, hints=(PracticeHint("Divide by 2."),))

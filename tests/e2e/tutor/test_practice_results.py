@@ -13,11 +13,10 @@ import pytest
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.essay import Essay
-from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, NodeUnreachableError
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.publishing import load_quiz
@@ -25,6 +24,7 @@ from lms_desktop.client.records import decrypt_records, save_record
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.tutor.mastery import AnswerTally
 from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion
 from lms_desktop.client.tutor.practice_results import load_own_history, send_results
@@ -38,11 +38,11 @@ from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_latest
-from tests.support.course_items import archive_assignment
-from tests.support.orphans import abandoned_history
+from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
-from tests.support.practice import practise, publish_practice, skill_question
+from tests.support.quizzes.practice import practise, publish_practice, skill_question
+from tests.support.recovery.backups import back_up, restore_latest
+from tests.support.recovery.orphans import abandoned_history
 
 QUESTIONS = (skill_question("Half of 4?", "Fractions"), skill_question("2 cubed?", "Powers"))
 MISSED, RIGHT = AnswerTally(0, 1), AnswerTally(1, 1)

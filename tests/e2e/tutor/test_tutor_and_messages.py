@@ -10,11 +10,11 @@ import psutil
 import pytest
 from pypdf import PdfReader
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, sources
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, TutorDisabledError
 from lms_desktop.client.machines import machines
 from lms_desktop.client.messages import threads
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import conversations, tutor, tutor_settings
 from lms_desktop.client.tutor.exchanges import Exchange
@@ -28,7 +28,7 @@ from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.chunking import normalize_whitespace
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom
 from tests.e2e.scenario.tutor_steps import worker_pid
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.tutor.quotes import is_verbatim

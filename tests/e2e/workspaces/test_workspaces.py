@@ -11,17 +11,17 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.autosaves.synced_autosaves import read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.submit import submit_files
-from lms_desktop.client.synced_autosaves import read_saved
 from lms_desktop.client.workspaces import import_export, storage
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.client.workspaces.folder import WorkspaceFolder
@@ -35,11 +35,11 @@ from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
 from tests.e2e.lab import DAY_MS, Classroom, has_blob, new_assignment
-from tests.support.exam_attempts import wait_for_quorum
-from tests.support.exams import SkippingClock
-from tests.support.orphans import abandoned_history
+from tests.support.courses.workspaces import contents, save, write
 from tests.support.polling import eventually
-from tests.support.workspaces import contents, save, write
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.quizzes.exams import SkippingClock
+from tests.support.recovery.orphans import abandoned_history
 
 STARTER = {"main.py": "start", "data.txt": "1 2 3"}
 

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.backup.errors import BackupFolderUnavailableError
 from lms_desktop.node.backup.known_drives import require_known_drive
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import stick as stick
 
 CLUSTER_ID = bytes(32)
 

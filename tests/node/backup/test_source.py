@@ -26,7 +26,7 @@ from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.storage.helpers import run_steps
-from tests.support.backups import flip_bit
+from tests.support.recovery.backups import flip_bit
 
 
 def test_only_storage_nodes_and_self_are_trusted_signers(tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ from lms_desktop.node.errors import DiskFullError
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import WireError, encode
 from tests.node.blobs.files import LARGE, manifest_of, overwrite_object, store_blob, temporary_store
-from tests.support.fd_limit import no_descriptors
+from tests.support.machines.fd_limit import no_descriptors
 
 
 def open_store(folder: Path, *, quota_bytes: int = 1 << 40, reserve_bytes: int = 0) -> BlobStore:

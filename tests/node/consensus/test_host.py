@@ -24,7 +24,7 @@ from lms_desktop.protocol.consensus import (
     VoteReply,
 )
 from lms_desktop.wire import decode
-from tests.bench.opaque import chain_hash
+from tests.bench.cluster.opaque import chain_hash
 from tests.node.endpoints import Endpoint, LoopTime
 from tests.node.raft_hosts import HostNode, host_cluster, run, wait_for_leader
 from tests.support.polling import eventually

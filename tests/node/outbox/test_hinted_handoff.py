@@ -22,7 +22,7 @@ from lms_desktop.wire import WireError, decode, encode
 from tests.node.in_process import InProcessCluster, SeededSchool, in_process_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import make_submission, run
-from tests.support import disk_scan
+from tests.support.machines import disk_scan
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

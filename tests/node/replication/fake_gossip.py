@@ -5,7 +5,7 @@ from typing import Any, cast
 
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.replication.gossip import Gossip, LocalStatus
-from tests.bench.opaque import OpaqueStateMachine
+from tests.bench.cluster.opaque import OpaqueStateMachine
 from tests.node.raft_hosts import HostNode
 
 

@@ -29,8 +29,8 @@ from tests.node.maintained_cluster import (
     wait_for_leader,
 )
 from tests.support.async_tests import async_test
-from tests.support.backups import lose_sector
 from tests.support.polling import eventually
+from tests.support.recovery.backups import lose_sector
 
 
 def run(main: Callable[[], Coroutine[None, None, None]]) -> None:

@@ -46,9 +46,9 @@ from lms_desktop.wire import WireError
 from tests.node.endpoints import Endpoint, connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables
-from tests.support.migrations import ledger_migrations
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
+from tests.support.updates.migrations import ledger_migrations
 
 INTERVAL = 100
 TIMEOUTS = Timeouts(snapshot_interval_entries=INTERVAL, snapshot_delay_s=0, snapshot_wait_s=WAIT_S)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from lms_desktop.client.timeouts import INTERACTIVE
+from lms_desktop.client.connection.timeouts import INTERACTIVE
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.tutoring.dispatcher import DEADLINE_GRACE_S

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
 from tests.node.tutoring.cluster import run, tutor_cluster, wait_finished
-from tests.support.disk_scan import find_secrets
+from tests.support.machines.disk_scan import find_secrets
 from tests.support.polling import eventually
 
 HOST, WORKSTATION = 4, 6

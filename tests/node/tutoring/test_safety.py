@@ -10,9 +10,9 @@ import pytest
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring.safety import MAX_CHECKS_PER_MACHINE
 from tests.node.tutoring.cluster import ON_TOPIC, run, tutor_cluster
-from tests.support.disk_scan import find_secrets
+from tests.support.machines.disk_scan import find_secrets
 from tests.support.polling import eventually
-from tests.support.safety_messages import INDIRECT
+from tests.support.tutor.safety_messages import INDIRECT
 
 HOST, WORKSTATION = 4, 6
 

@@ -26,7 +26,7 @@ from tests.node.tutoring.cluster import (
     tutor_cluster,
     wait_finished,
 )
-from tests.support.busy_cpu import busy_loops, needs_affinity
+from tests.support.machines.busy_cpu import busy_loops, needs_affinity
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow

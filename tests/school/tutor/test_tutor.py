@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop import wire
-from lms_desktop.client.encryption import ExchangeContent
+from lms_desktop.client.keys.encryption import ExchangeContent
 from lms_desktop.school import limits, rules
 from lms_desktop.school.courses.assignments import (
     Assignment,

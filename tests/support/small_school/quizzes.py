@@ -12,7 +12,7 @@ from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.quizzes.bank import QuizDraft
-from tests.support.practice import KeepSharedQuestions
+from tests.support.quizzes.practice import KeepSharedQuestions
 
 ESSAYS = (
     "When you search the same list many times. You pay for sorting once, and every later search is fast.",

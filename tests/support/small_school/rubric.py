@@ -1,12 +1,13 @@
 """A grade that was given with the demo's rubric."""
 
 from lms_desktop.assessment.rubrics import RubricSelection, Scores, set_score
-from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading import regrade_requests, rubrics
+from lms_desktop.client.grading import regrade_requests
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC

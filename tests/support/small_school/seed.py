@@ -16,7 +16,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import submit_file
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.item_bank import seed_item_bank
 from tests.support.small_school.messages import seed_messages

@@ -22,8 +22,8 @@ from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from tests.support.model_server import DONE, stub_server
 from tests.support.timeouts import WAIT_S
+from tests.support.tutor.model_server import DONE, stub_server
 from tests.tutor.llm.support import ANSWER, SOURCE, generate, make_prompt, run_generator
 from tests.tutor.model_folders import write_scripted_llama
 from tests.tutor.scripted_gguf import write_scripted_gguf

@@ -5,7 +5,7 @@ import pytest
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.tutor.relevance.safety import SEGMENT_WORDS, SafetyClassifier, split_segments
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from tests.support.safety_messages import INDIRECT
+from tests.support.tutor.safety_messages import INDIRECT
 
 QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "why not\n", "and why " * 200)
 

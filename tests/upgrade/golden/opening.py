@@ -12,7 +12,7 @@ import msgspec
 
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from tests.node.launcher import node_command
-from tests.support.archives import export_archive
+from tests.support.files.archives import export_archive
 from tests.upgrade.golden.release import ARCHIVE_FILE, EXPECTED_FILE, GoldenSchool
 from tests.upgrade.next_release import Release
 

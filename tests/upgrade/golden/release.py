@@ -12,17 +12,16 @@ from typing import Any
 import msgspec
 
 from lms_desktop.assessment.items import BODY_TYPES
-from lms_desktop.client import signin
 from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.quizzes.attempt import resume_attempt
@@ -31,6 +30,7 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records, read_blob
 from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.session import Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.tutor.conversations import list_course_exchanges

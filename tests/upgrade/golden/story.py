@@ -27,7 +27,11 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.audit.retention import set_retention
-from lms_desktop.client.class_teachers import clear_class_teachers, set_class_teachers, set_records_keeper
+from lms_desktop.client.class_setup.class_teachers import (
+    clear_class_teachers,
+    set_class_teachers,
+    set_records_keeper,
+)
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
@@ -46,21 +50,23 @@ from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.discussions import moderation, topics
-from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, create_key_generation, encrypt_item
 from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.gradebook import grade_transfers, reports
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import comment_bank, regrade_requests, returned_files
+from lms_desktop.client.grading import regrade_requests
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.grading.rubrics import save_rubric
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.grading.offline import returned_files
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
 from lms_desktop.client.home_access import devices
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.key_sharing.hand_over import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import EXCHANGE, ExchangeContent, create_key_generation, encrypt_item
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.paper import arranging
@@ -137,28 +143,28 @@ from tests.e2e.home_access.devices import enable_access
 from tests.e2e.lab import submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import submit_from_home
-from tests.support.accounts import change_passphrase
-from tests.support.attendance import mark_lesson
-from tests.support.backups import start_epoch_in_place
-from tests.support.course_items import add_material, archive_assignment, archive_material
-from tests.support.devices import grant_device
-from tests.support.discussions import topic_content
-from tests.support.exams import EXAM, write_essay
-from tests.support.newcomers import InvitedStudent, enrol_newcomer
-from tests.support.orphans import abandoned_history
-from tests.support.partners import submit_pair_work
-from tests.support.piles import RUN, add_scans, print_copies, read_as
+from tests.support.courses.attendance import mark_lesson
+from tests.support.courses.course_items import add_material, archive_assignment, archive_material
+from tests.support.courses.discussions import topic_content
+from tests.support.grades.partners import submit_pair_work
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.paper.piles import RUN, add_scans, print_copies, read_as
+from tests.support.paper.quiz_scripts import decide, give_points, publish_on_paper, scan_script
+from tests.support.paper.returned_scripts import release_grade
+from tests.support.paper.script_grading import annotate
+from tests.support.people.accounts import change_passphrase
+from tests.support.people.devices import grant_device
+from tests.support.people.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.polling import eventually
-from tests.support.practice import practise, publish_practice, skill_question
-from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
-from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
-from tests.support.returned_scripts import release_grade
-from tests.support.script_grading import annotate
+from tests.support.quizzes.exams import EXAM, write_essay
+from tests.support.quizzes.practice import practise, publish_practice, skill_question
+from tests.support.quizzes.quiz_items import GUIDED, ITEMS, sample_quiz
+from tests.support.recovery.backups import start_epoch_in_place
+from tests.support.recovery.orphans import abandoned_history
+from tests.support.recovery.waits import pass_wait
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.rubric import grade_sample
-from tests.support.waits import pass_wait
 
 
 class Story:

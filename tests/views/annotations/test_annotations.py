@@ -11,12 +11,16 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.grading import annotation_store
-from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore, new_annotation_id
+from lms_desktop.client.grading.feedback import annotation_store
+from lms_desktop.client.grading.feedback.annotation_store import (
+    AnnotationEdit,
+    AnnotationStore,
+    new_annotation_id,
+)
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, prepare_save, save_record
 from lms_desktop.client.session import Session
@@ -27,8 +31,8 @@ from lms_desktop.school.records import RecordAddress
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import submit_file
-from tests.support.images import blank_page_png
-from tests.support.pdf_text import page_texts
+from tests.support.files.images import blank_page_png
+from tests.support.files.pdf_text import page_texts
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.annotating import comment, drag

@@ -19,7 +19,7 @@ from lms_desktop.i18n import set_language
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.attendance.grid import BUTTON_SIZE, PADDING, RollEntry, RollGrid
 from lms_desktop.views.screen.page import Route
-from tests.support.attendance import enrol_class, mark_lesson
+from tests.support.courses.attendance import enrol_class, mark_lesson
 from tests.views.actor import Actor
 from tests.views.attendance.grid_buttons import button_centre
 from tests.views.school import open_session

@@ -10,8 +10,8 @@ from PySide6.QtWidgets import QFileDialog
 from lms_desktop.client.people import people
 from lms_desktop.school.audit.retention import OverdueLeaverRow
 from lms_desktop.views.screen.page import Route
-from tests.support.archives import open_archive
-from tests.support.leavers import two_months_later
+from tests.support.files.archives import open_archive
+from tests.support.people.leavers import two_months_later
 
 
 def test_a_student_downloads_their_data_after_a_failed_try(open_app, tmp_path: Path) -> None:

@@ -8,15 +8,16 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import copy, course, drafts, extensions, materials, staff
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import comment_bank, rubrics
+from lms_desktop.client.grading.feedback import comment_bank
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.inbox import load_inbox
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.keys.encryption import GradeContent
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, Timing
@@ -25,7 +26,7 @@ from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import submit_file
-from tests.support.rubrics import RUBRIC
+from tests.support.grades.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item

@@ -18,8 +18,8 @@ from lms_desktop.text.markdown import item_url
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
-from tests.support.books import CHAPTERS, LICENCE, openstax_book
-from tests.support.course_exports import pack, read_source
+from tests.support.files.books import CHAPTERS, LICENCE, openstax_book
+from tests.support.files.course_exports import pack, read_source
 from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.views.accessibility import find_label_problems

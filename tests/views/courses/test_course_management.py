@@ -14,8 +14,8 @@ from lms_desktop.client.courses import announcements as announcements_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions, staff
 from lms_desktop.client.formatting import format_due, now_ms
-from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.messages.threads import ask_instructor
+from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.courses import Course

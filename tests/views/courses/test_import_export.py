@@ -7,7 +7,7 @@ from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
-from tests.support.course_exports import DUE_S, moodle_course, pack
+from tests.support.files.course_exports import DUE_S, moodle_course, pack
 from tests.views.accessibility import find_label_problems
 from tests.views.course_page import trigger_menu_item
 

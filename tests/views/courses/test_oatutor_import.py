@@ -15,8 +15,8 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
-from tests.support.course_exports import pack
-from tests.support.oatutor import small_collection
+from tests.support.files.course_exports import pack
+from tests.support.files.oatutor import small_collection
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import trigger_menu_item

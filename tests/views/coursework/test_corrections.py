@@ -16,8 +16,8 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import open_exam
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import first_course, manage, omar, open_coursework

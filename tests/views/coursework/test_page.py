@@ -12,7 +12,6 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.client.batch import offline_error
-from lms_desktop.client.bulk_publishing import delete_draft
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.copier import Copier
@@ -21,8 +20,9 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework import posting
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubric_text import format_rubric
-from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.grading.rubrics.rubric_text import format_rubric
+from lms_desktop.client.grading.rubrics.rubrics import save_rubric
+from lms_desktop.client.plan.bulk_publishing import delete_draft
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
@@ -35,9 +35,9 @@ from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import DAY_MS, HOUR_MS
-from tests.support.exams import open_exam
-from tests.support.quiz_items import sample_quiz
-from tests.support.rubrics import RUBRIC
+from tests.support.grades.rubrics import RUBRIC
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import trigger_menu_item

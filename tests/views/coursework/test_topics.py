@@ -6,12 +6,12 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.posting import duplicate
-from lms_desktop.client.dashboard import load_student_overview
 from lms_desktop.client.discussions.topics import edit_post, write_post
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades, status_badge
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
+from lms_desktop.client.overview.dashboard import load_student_overview
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.school.courses.assignments import GradingType, TopicMode, list_assignments
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -19,7 +19,7 @@ from lms_desktop.school.discussions.moderation import TopicPostHide
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.screen.page import Route
-from tests.support.discussions import topic_content
+from tests.support.courses.discussions import topic_content
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import open_coursework, open_new, switch_to, tab_titles

@@ -11,7 +11,7 @@ from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.topics import prepare_post
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.formatting import format_deadline, now_ms
-from lms_desktop.client.inbox import InboxItem, InboxKind
+from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.discussions.keys import list_topic_keys
@@ -24,7 +24,7 @@ from lms_desktop.views.plan.page import PlanPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from lms_desktop.views.widgets.common import ScrollPage, find_ancestor
-from tests.support.discussions import topic_content
+from tests.support.courses.discussions import topic_content
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

@@ -25,8 +25,8 @@ from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from tests.documents.office_files import FORMULA, odf, odf_frame
-from tests.support.disk_scan import find_secrets, samples
-from tests.support.images import png
+from tests.support.files.images import png
+from tests.support.machines.disk_scan import find_secrets, samples
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.course_page import open_new_page

@@ -11,7 +11,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import sign_in
-from tests.support.terms import define_terms
+from tests.support.grades.terms import define_terms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.gradebook_page import mia

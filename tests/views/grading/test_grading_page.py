@@ -14,18 +14,18 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu, QPushButton
 
 from lms_desktop.client.courses.submission_list import load_submission_list
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
-from lms_desktop.client.grading.regrading import regrade
+from lms_desktop.client.grading.offline import bulk_download, returned_files
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.session import WriteResult
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
@@ -37,7 +37,7 @@ from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, new_assignment, submit_file
-from tests.support.gradebook import release
+from tests.support.grades.gradebook import release
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import open_coursework

@@ -6,7 +6,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.text.prose import MAX_ANSWER_CHARS
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.submissions import marked_work
-from tests.support.archives import export_archive
+from tests.support.files.archives import export_archive
 from tests.views.actor import Actor, OpenApp
 from tests.views.grading.marking import ANSWER, hand_in, highlighted, photos, press, show_work
 from tests.views.grading_page import GradingScenario, release

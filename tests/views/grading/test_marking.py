@@ -8,7 +8,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QTableView
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading.annotation_store import AnnotationStore
+from lms_desktop.client.grading.feedback.annotation_store import AnnotationStore
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions.student_assignment import load_released_annotations

@@ -6,10 +6,10 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.rubrics import hide_names
+from lms_desktop.client.grading.rubrics.rubrics import hide_names
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.support.partners import submit_pair_work
+from tests.support.grades.partners import submit_pair_work
 from tests.views.coursework.pages import switch_to
 
 

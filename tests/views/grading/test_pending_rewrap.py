@@ -2,8 +2,8 @@
 
 import pytest
 
-from lms_desktop.client.dashboard import load_administrator_overview, load_instructor_overview
-from lms_desktop.client.grading.rewrap import RewrapApproval
+from lms_desktop.client.key_sharing.rewrap import RewrapApproval
+from lms_desktop.client.overview.dashboard import load_administrator_overview, load_instructor_overview
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.grading.rewrap import PendingRewrapRow, StaleStudentRow
 from lms_desktop.views.submissions.sync_status import pending_rewrap_text

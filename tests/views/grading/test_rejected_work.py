@@ -11,15 +11,15 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.inbox import InboxItem, InboxKind
+from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.grading.held_work import describe_held
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import submit_file
-from tests.support.exams import open_exam, write_essay
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam, write_essay
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 
 

@@ -16,12 +16,12 @@ from lms_desktop.views.annotations.script_view import ScriptView
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment
-from tests.support.pdf_text import page_texts
+from tests.support.files.pdf_text import page_texts
+from tests.support.paper.quiz_scripts import publish_on_paper, scan_script
+from tests.support.paper.script_grading import annotate, grade, put_on_paper, readable_comments, release_all
+from tests.support.paper.scripts import give_script, page_jpeg
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
-from tests.support.quiz_scripts import publish_on_paper, scan_script
-from tests.support.script_grading import annotate, grade, put_on_paper, readable_comments, release_all
-from tests.support.scripts import give_script, page_jpeg
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.annotating import comment, drag

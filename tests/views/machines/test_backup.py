@@ -14,9 +14,9 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.trust.primitives import SigningKey
 from tests.e2e.lab import create_classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, last_part
-from tests.support.drives import show_as_removable
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import show_as_removable
+from tests.support.machines.drives import stick as stick
+from tests.support.recovery.backups import back_up, last_part
 from tests.views import repair
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

@@ -12,9 +12,9 @@ from lms_desktop.client.machines.backup_trial import TRIAL_FOLDER
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.lab import create_classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import last_part
-from tests.support.drives import show_as_removable
-from tests.support.drives import stick as stick
+from tests.support.machines.drives import show_as_removable
+from tests.support.machines.drives import stick as stick
+from tests.support.recovery.backups import last_part
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 

@@ -10,8 +10,8 @@ from PySide6.QtWidgets import QPushButton
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.protocol.local import MajorityRollback, QuorumShortfall
 from lms_desktop.school.machines.machines import list_machines
-from tests.support.drills import FIVE, open_drill
-from tests.support.drives import show_as_removable
+from tests.support.machines.drives import show_as_removable
+from tests.support.recovery.drills import FIVE, open_drill
 from tests.support.templates import Templates
 from tests.views import repair
 from tests.views.accessibility import find_label_problems

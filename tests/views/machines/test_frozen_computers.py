@@ -9,7 +9,7 @@ from msgspec import structs
 from PySide6.QtWidgets import QLabel
 
 from lms_desktop.app import EmbeddedNode
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.config import PROVISIONING_FILE, machine_data_dir
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.machines.machines import MachineIdentityRow

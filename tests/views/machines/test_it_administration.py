@@ -12,9 +12,9 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton
 
-from lms_desktop.client import dashboard
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.machines import create_provisioning_file
+from lms_desktop.client.overview import dashboard
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import Provisioning

@@ -13,7 +13,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up
+from tests.support.recovery.backups import back_up
 from tests.views import repair
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

@@ -4,8 +4,8 @@ from lms_desktop.client.people.recovery_kit import check_current_key
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.key_holders import list_courses_awaiting_kit
 from lms_desktop.school.people.people import list_keys_by_username
-from tests.support.accounts import change_passphrase
-from tests.support.waits import pass_wait
+from tests.support.people.accounts import change_passphrase
+from tests.support.recovery.waits import pass_wait
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor, OpenApp
 from tests.views.runner import Runner

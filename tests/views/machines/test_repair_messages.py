@@ -14,10 +14,10 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.views.submissions.sync_status import min_replica_count
 from tests.e2e.lab import create_classroom, submit_file
-from tests.support.backups import last_part
-from tests.support.drills import back_up_folder
-from tests.support.drives import show_as_removable
-from tests.support.kits import print_kit
+from tests.support.machines.drives import show_as_removable
+from tests.support.people.kits import print_kit
+from tests.support.recovery.backups import last_part
+from tests.support.recovery.drills import back_up_folder
 from tests.views import repair
 from tests.views.actor import Actor
 from tests.views.runner import Runner

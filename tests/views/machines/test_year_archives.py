@@ -19,10 +19,10 @@ from lms_desktop.views.machines import drive_picker
 from lms_desktop.views.machines.year_archives import ArchiveYearDialog, AttachYearDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.row_menu import RowMenu
-from tests.support.drives import show_as_removable
-from tests.support.terms import define_terms
-from tests.support.waits import pass_wait
-from tests.support.year_archives import archive_year, attach_year, folders_as_drives, two_drives
+from tests.support.grades.terms import define_terms
+from tests.support.machines.drives import show_as_removable
+from tests.support.recovery.waits import pass_wait
+from tests.support.recovery.year_archives import archive_year, attach_year, folders_as_drives, two_drives
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 

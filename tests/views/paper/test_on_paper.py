@@ -9,9 +9,9 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.grading.grade_csv import export_grades
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.offline.grade_csv import export_grades
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.tutor.record_answers import answer_from_records
 from lms_desktop.protocol.tutor import RelevanceReason
@@ -21,8 +21,8 @@ from lms_desktop.school.submissions.submission_status import list_grading_summar
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.gradebook.grid import cell_appearance
 from lms_desktop.views.screen.page import Route
-from tests.support.paper_quizzes import publish_test
-from tests.support.scripts import give_script
+from tests.support.paper.paper_quizzes import publish_test
+from tests.support.paper.scripts import give_script
 from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, manage, open_coursework, open_new, switch_to
 from tests.views.navigation import shown

@@ -17,8 +17,8 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.paper import print_dialog
-from tests.support.paper_quizzes import publish_test
-from tests.support.pdf_text import text_of
+from tests.support.files.pdf_text import text_of
+from tests.support.paper.paper_quizzes import publish_test
 from tests.views.actor import Actor
 from tests.views.coursework.pages import manage, open_coursework
 from tests.views.sample_courses import create_class, list_students

@@ -10,10 +10,10 @@ from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
 from lms_desktop.assessment.paper.responses import AnswerOrigin, AnswerState
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading.grade_release import preview_release
-from lms_desktop.client.grading.own_answers import OwnAnswer
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.inbox import load_inbox
+from lms_desktop.client.grading.release.grade_release import preview_release
+from lms_desktop.client.grading.student.own_answers import OwnAnswer
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.records import release_with_grades
 from lms_desktop.locales import NO_LOCALE
@@ -24,8 +24,7 @@ from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import ScrollPage
 from tests.e2e.lab import sign_in
-from tests.support.quiz_items import ITEMS
-from tests.support.returned_scripts import (
+from tests.support.paper.returned_scripts import (
     COMMENT,
     add_paper_assignment,
     pin_comment,
@@ -33,7 +32,8 @@ from tests.support.returned_scripts import (
     return_quiz,
     wait_for_sync,
 )
-from tests.support.scripts import give_script
+from tests.support.paper.scripts import give_script
+from tests.support.quizzes.quiz_items import ITEMS
 from tests.views.actor import Actor
 from tests.views.navigation import shown
 from tests.views.sample_courses import create_class

@@ -17,7 +17,7 @@ from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.client.audit.erasure import find_personal_content
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import staff
-from lms_desktop.client.grading.rubrics import set_names_hidden
+from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.import_job import ScanImportJob
 from lms_desktop.client.paper.pile import Pile, load_pile
@@ -32,11 +32,11 @@ from lms_desktop.views.paper import images
 from lms_desktop.views.paper.student_picker import StudentChoice, match_students
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import Classroom
-from tests.support.piles import add_paper_test, add_scans, print_copies, read_as
-from tests.support.quiz_items import sample_quiz
-from tests.support.quiz_scripts import publish_on_paper, scan_script
-from tests.support.script_grading import grade, release_all
-from tests.support.scripts import NO_CODE, page_jpeg
+from tests.support.paper.piles import add_paper_test, add_scans, print_copies, read_as
+from tests.support.paper.quiz_scripts import publish_on_paper, scan_script
+from tests.support.paper.script_grading import grade, release_all
+from tests.support.paper.scripts import NO_CODE, page_jpeg
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.grading_page import GradingScenario

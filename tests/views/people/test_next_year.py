@@ -11,7 +11,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.attendance.register import school_today
-from lms_desktop.client.class_teachers import set_class_teachers
+from lms_desktop.client.class_setup.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.drafts import list_drafts
@@ -27,8 +27,8 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.screen.page import Route
+from tests.support.grades.rollover import class_lists
 from tests.support.polling import eventually
-from tests.support.rollover import class_lists
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 

@@ -10,7 +10,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.people.people import AccountRow
-from tests.support.accounts import reset
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
 from tests.views.actor import Actor, OpenApp
 from tests.views.school import open_session

@@ -37,10 +37,10 @@ from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.gradebook import add_column, paste, release, set_scheme
-from tests.support.pdf_text import text_of
+from tests.support.files.pdf_text import text_of
+from tests.support.grades.gradebook import add_column, paste, release, set_scheme
+from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.polling import eventually
-from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.upgrade.golden.opening import another_computer
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab

@@ -7,13 +7,13 @@ from pathlib import Path
 from PySide6.QtCore import QMimeData, QPoint, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent
 
-from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.plan.bulk_publishing import publish_items
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.demo.content.plan import seed_light_week
@@ -28,7 +28,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.plan.plan_list import ITEM_MIME_TYPE
 from lms_desktop.views.widgets.common import ScrollPage
 from tests.e2e.lab import submit_file
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, open_tab, outline, row_of, trigger_menu_item
 from tests.views.plan_page import fill, omar, visit

@@ -13,11 +13,11 @@ from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.points import format_points_with_unit
-from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.grading.rubrics.rubrics import save_criterion_scores, save_rubric
 from lms_desktop.client.programming.running import choose_script
 from lms_desktop.client.programming.suites import (
     CRITERION_IDS,
@@ -37,8 +37,8 @@ from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCod
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import has_blob, submit_file
+from tests.support.files.programs import write_files
 from tests.support.polling import eventually
-from tests.support.programs import write_files
 from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

@@ -20,7 +20,7 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import open_exam
+from tests.support.quizzes.exams import open_exam
 from tests.views.actor import Actor
 from tests.views.quizzes.results_page import confirm, mias_row, previewed, released_points
 from tests.views.school import open_session

@@ -29,8 +29,8 @@ from lms_desktop.views import dashboard
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import open_exam
-from tests.support.quiz_items import GUIDED, ITEMS
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.quiz_items import GUIDED, ITEMS
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 from tests.views.question_bank import newest_question, open_bank

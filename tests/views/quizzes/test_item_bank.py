@@ -29,7 +29,7 @@ from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import encode
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_new, switch_to

@@ -19,7 +19,7 @@ from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.quizzes.items.types.choice import OptionRows
 from lms_desktop.views.widgets.common import Banner
 from lms_desktop.views.widgets.reading_order import tab_order
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
 from tests.views.accessibility import find_label_problems
 
 

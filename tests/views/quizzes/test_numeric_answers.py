@@ -11,13 +11,13 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.numeric import NumericUnit
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
-from lms_desktop.client.grading.grade_release import preview_release
+from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import open_exam
-from tests.support.numeric_questions import METRES, number
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import open_exam
+from tests.support.quizzes.numeric_questions import METRES, number
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.question_bank import choose, newest_question, open_bank
 from tests.views.quizzes.results_page import answer, confirm, mias_row, released_points

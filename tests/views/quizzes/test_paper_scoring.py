@@ -15,19 +15,18 @@ from PySide6.QtWidgets import QPushButton
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.grade_csv import export_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rubrics import set_names_hidden
+from lms_desktop.client.grading.offline.grade_csv import export_grades
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.rubrics.rubrics import set_names_hidden
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.screen.page import Route
-from tests.support.answer_pages import HEIGHT, ROW_HEIGHT
-from tests.support.quiz_items import sample_quiz
-from tests.support.quiz_scripts import (
+from tests.support.paper.answer_pages import HEIGHT, ROW_HEIGHT
+from tests.support.paper.quiz_scripts import (
     UNITS_PER_PIXEL,
     decide,
     find_answer,
@@ -36,7 +35,8 @@ from tests.support.quiz_scripts import (
     scan_script,
     store_script,
 )
-from tests.support.script_grading import release_all
+from tests.support.paper.script_grading import release_all
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.gradebook_page import select
 

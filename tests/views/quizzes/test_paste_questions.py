@@ -8,8 +8,8 @@ from PySide6.QtTest import QTest
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.support.pdf_text import text_of
-from tests.support.typed_tests import SCIENCE_TEST, word_test
+from tests.support.files.pdf_text import text_of
+from tests.support.files.typed_tests import SCIENCE_TEST, word_test
 from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_coursework, open_new, switch_to
 from tests.views.sample_courses import create_class, list_students

@@ -28,7 +28,7 @@ from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import resume_attempt, start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -45,9 +45,9 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
-from tests.support.accounts import add_instructor, reset
-from tests.support.exams import EXAM, open_exam
-from tests.support.quiz_items import ITEMS, sample_quiz
+from tests.support.people.accounts import add_instructor, reset
+from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
 from tests.support.small_school.quizzes import seed_quizzes
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to

@@ -10,17 +10,17 @@ from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QComboBox, QPushButton
 
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
 from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.screen.page import Route
-from tests.support.exams import EXAM, open_exam
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.input_method import compose
 from tests.views.school import open_session

@@ -11,8 +11,8 @@ from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonito
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import create_classroom, submit_file
-from tests.support.accounts import change_passphrase, sign_in_again
-from tests.support.orphans import abandoned_history
+from tests.support.people.accounts import change_passphrase, sign_in_again
+from tests.support.recovery.orphans import abandoned_history
 from tests.support.timeouts import WAIT_S
 from tests.views.runner import Runner
 

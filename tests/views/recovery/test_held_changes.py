@@ -7,8 +7,8 @@ from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.people import people
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
-from tests.support.held_changes import hold_grade
-from tests.support.script_grading import grade, grading_row
+from tests.support.paper.script_grading import grade, grading_row
+from tests.support.people.held_changes import hold_grade
 
 
 def test_only_the_selected_change_is_accepted(open_app) -> None:

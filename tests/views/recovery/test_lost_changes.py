@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from tests.support.orphans import RECOVERED
+from tests.support.recovery.orphans import RECOVERED
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 from tests.views.runner import Runner

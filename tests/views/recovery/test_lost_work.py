@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 from PySide6.QtWidgets import QRadioButton
 
-from lms_desktop.client import signin
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.machines.repair import Repair, RepairKeys
+from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import claims, receipts
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, load_assignment_details
@@ -39,8 +39,8 @@ from lms_desktop.views.shell.inbox import route_for_item
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, submit_file
 from tests.node.endpoints import Endpoint
-from tests.support.backups import repair_school
 from tests.support.polling import eventually
+from tests.support.recovery.backups import repair_school
 from tests.support.shell import admin
 from tests.views import repair
 from tests.views.actor import Actor

@@ -7,9 +7,9 @@ from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.report_cards.issuing import issue_reports, load_term_sheet
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.screen.page import Route
-from tests.support.attendance import mark_lesson
-from tests.support.report_cards import add_tutor_group
-from tests.support.terms import define_terms
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.report_cards import add_tutor_group
+from tests.support.grades.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.navigation import go

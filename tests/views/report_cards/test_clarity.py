@@ -11,7 +11,7 @@ from lms_desktop.client.report_cards.own_cards import card_file_name
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.views.screen.page import Route
-from tests.support.report_cards import release_all
+from tests.support.grades.report_cards import release_all
 from tests.views.navigation import go
 from tests.views.report_cards.term_end import TermEnd
 

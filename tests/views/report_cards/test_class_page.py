@@ -6,14 +6,14 @@ from pathlib import Path
 from pypdf import PdfReader
 
 from lms_desktop.client.attendance.register import school_today
-from lms_desktop.client.class_teachers import set_class_teachers
+from lms_desktop.client.class_setup.class_teachers import set_class_teachers
 from lms_desktop.client.cohorts.memberships import correct_dates, load_dated_members
 from lms_desktop.client.people.people import set_active
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.report_cards.seals import WithdrawalReason, list_seals
 from lms_desktop.views.screen.page import Route
-from tests.support.report_cards import issue_all, release_all
-from tests.support.terms import define_terms
+from tests.support.grades.report_cards import issue_all, release_all
+from tests.support.grades.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.navigation import go

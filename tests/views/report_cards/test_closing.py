@@ -5,7 +5,7 @@ from pathlib import Path
 from pypdf import PdfReader
 
 from lms_desktop.client.courses.course import add_assignment, create_course, enrol
-from lms_desktop.client.inbox import InboxKind
+from lms_desktop.client.overview.inbox import InboxKind
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.report_cards.card_settings import save_card_style
 from lms_desktop.client.report_cards.drafts import ReportText
@@ -14,9 +14,9 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE
-from tests.support.report_cards import add_tutor_group, release_all
-from tests.support.script_grading import grade
-from tests.support.terms import define_terms
+from tests.support.grades.report_cards import add_tutor_group, release_all
+from tests.support.grades.terms import define_terms
+from tests.support.paper.script_grading import grade
 from tests.views.navigation import go
 from tests.views.report_cards.term_end import TermEnd
 

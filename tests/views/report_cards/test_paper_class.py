@@ -26,12 +26,12 @@ from lms_desktop.views.gradebook.dialogs import confirm_release_column
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import Table
 from tests.e2e.lab import ONE_NODE
-from tests.support.attendance import enrol_class, mark_lesson
-from tests.support.pdf_text import page_text
-from tests.support.report_cards import add_tutor_group
-from tests.support.scripts import page_jpeg
+from tests.support.courses.attendance import enrol_class, mark_lesson
+from tests.support.files.pdf_text import page_text
+from tests.support.grades.report_cards import add_tutor_group
+from tests.support.grades.terms import define_terms
+from tests.support.paper.scripts import page_jpeg
 from tests.support.templates import Templates
-from tests.support.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.runner import Runner

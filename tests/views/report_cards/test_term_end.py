@@ -10,14 +10,14 @@ from PySide6.QtWidgets import QApplication
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.comment_bank import save_comment
+from lms_desktop.client.grading.feedback.comment_bank import save_comment
 from lms_desktop.client.report_cards.issuing import IssueState
 from lms_desktop.client.report_cards.wording import format_reported
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.views.screen.page import Route
-from tests.support.attendance import mark_lesson
-from tests.support.terms import define_terms
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.terms import define_terms
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
 from tests.views.navigation import go

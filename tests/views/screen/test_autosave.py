@@ -9,9 +9,9 @@ from typing import Any
 from PySide6.QtWidgets import QPlainTextEdit
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
+from lms_desktop.client.files.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.views.screen.autosave import TextAutosave
-from tests.support.fd_limit import no_descriptors
+from tests.support.machines.fd_limit import no_descriptors
 from tests.views.runner import Runner
 
 

@@ -15,9 +15,9 @@ from PySide6.QtGui import QCloseEvent
 from PySide6.QtWidgets import QLineEdit
 
 from lms_desktop import views
+from lms_desktop.client.connection.link import ConnectionChanged
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
-from lms_desktop.client.link import ConnectionChanged
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
@@ -27,7 +27,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.shell import desktop_activity
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor, OpenApp
 from tests.views.course_page import open_new_page

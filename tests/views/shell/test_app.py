@@ -14,7 +14,7 @@ import pytest
 
 from lms_desktop import i18n
 from lms_desktop.app import EmbeddedNode, SingleInstance
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.startup import write_startup_status
 from lms_desktop.system.subprocesses import subprocess_command

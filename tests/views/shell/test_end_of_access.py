@@ -4,7 +4,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.people.people import set_active
 from lms_desktop.school.courses.key_holders import list_course_keys
 from tests.e2e.lab import sign_in
-from tests.support.accounts import add_instructor, reset, sign_in_again
+from tests.support.people.accounts import add_instructor, reset, sign_in_again
 from tests.views.accessibility import find_accessibility_problems
 
 

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from pytestqt.qtbot import QtBot
 
+from lms_desktop.client.connection.node_client import NodeClient
 from lms_desktop.client.machines import machines
-from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.school import DemoSchool

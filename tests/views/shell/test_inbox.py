@@ -8,8 +8,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.client.messages.sending import message_students
+from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role
 from lms_desktop.views.shell import inbox as notifier_module
 from lms_desktop.views.shell.inbox import KIND_LABELS, DesktopNotifier, build_entries, route_for_item

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.formatting import HOUR_MS, now_ms
-from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.materials import MaterialRead, list_unread_materials

@@ -15,8 +15,8 @@ from lms_desktop.client.submissions import temp_files
 from lms_desktop.client.workspaces.presence import RaisedHand
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.dialogs import choose_file
-from tests.support.exams import EXAM, open_exam
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.exams import EXAM, open_exam
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.views.actor import Actor, OpenApp
 from tests.views.school import get_demo_person, open_session
 

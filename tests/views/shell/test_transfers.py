@@ -23,7 +23,7 @@ from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import transfer_banner
 from lms_desktop.views.submissions import sync_status
-from tests.support.course_items import add_material
+from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.views.actor import Actor
 

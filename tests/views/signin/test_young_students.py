@@ -4,13 +4,13 @@ import pypdfium2
 import pytest
 
 from lms_desktop.client.errors import SignInError
-from lms_desktop.client.forgotten_passphrases import ApprovedReset, approve_reset
-from lms_desktop.client.grading.rewrap import list_pending_rewraps
+from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
+from lms_desktop.client.passphrases.forgotten_passphrases import ApprovedReset, approve_reset
 from lms_desktop.client.people import people
-from lms_desktop.client.signin import UsedInvitationError
+from lms_desktop.client.signin.signin import UsedInvitationError
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.trust.wordlist import words_as_digits
-from tests.support.accounts import add_instructor, reset, sign_in_again
+from tests.support.people.accounts import add_instructor, reset, sign_in_again
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import sign_out
 from tests.views.runner import Runner

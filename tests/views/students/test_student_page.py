@@ -23,7 +23,7 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.students.student_page import StudentPage
 from lms_desktop.views.widgets.common import RowButton
-from tests.support.attendance import mark_lesson
+from tests.support.courses.attendance import mark_lesson
 from tests.views.actor import Actor
 from tests.views.school import open_session
 

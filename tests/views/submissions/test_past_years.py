@@ -14,8 +14,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.grading.rewrap import list_due_past_rewraps
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import create_classroom, sign_in
-from tests.support.accounts import reset
-from tests.support.terms import define_terms
+from tests.support.grades.terms import define_terms
+from tests.support.people.accounts import reset
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 

@@ -24,7 +24,7 @@ from lms_desktop.school.courses.materials import MaterialRow, list_unread_materi
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import LockView
-from tests.support.pdf_text import page_text
+from tests.support.files.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

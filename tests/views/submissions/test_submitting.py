@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 from PySide6.QtWidgets import QLabel
 
-from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.inbox import InboxKind
+from lms_desktop.client.overview.inbox import InboxKind
+from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import DemoSchool, due_in_days

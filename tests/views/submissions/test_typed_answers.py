@@ -6,13 +6,13 @@ from pathlib import Path
 from msgspec.structs import replace
 from PySide6.QtWidgets import QPlainTextEdit, QPushButton
 
+from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value
+from lms_desktop.client.autosaves.synced_autosaves import encrypt_value
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.latest_values import ValueWriter, put_value
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave, TypedAnswer
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
-from lms_desktop.client.synced_autosaves import encrypt_value
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
@@ -21,8 +21,8 @@ from lms_desktop.school.submissions.submissions import list_assignment_submissio
 from lms_desktop.trust.latest_value import KEEP_TTL_S
 from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
-from tests.support.partners import submit_pair_work
-from tests.support.workspaces import save
+from tests.support.courses.workspaces import save
+from tests.support.grades.partners import submit_pair_work
 from tests.views.actor import Actor, OpenApp
 from tests.views.navigation import navigate, sign_out
 from tests.views.sample_courses import publish

@@ -18,7 +18,7 @@ from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import THREE_NODES
 from tests.node.launcher import node_command
 from tests.support.polling import eventually
-from tests.support.practice import publish_practice, skill_question
+from tests.support.quizzes.practice import publish_practice, skill_question
 from tests.support.templates import Templates
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor

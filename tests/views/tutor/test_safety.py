@@ -15,7 +15,7 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import decode
 from tests.support.polling import eventually
-from tests.support.safety_messages import INDIRECT
+from tests.support.tutor.safety_messages import INDIRECT
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.sample_courses import load_course

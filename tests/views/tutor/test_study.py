@@ -19,8 +19,8 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
 from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz, publish_quiz
 from lms_desktop.client.session import Session
@@ -38,8 +38,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
-from tests.support.course_items import add_material, archive_assignment, archive_material
-from tests.support.model_server import DONE, stub_server
+from tests.support.courses.course_items import add_material, archive_assignment, archive_material
+from tests.support.tutor.model_server import DONE, stub_server
 from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems

@@ -14,7 +14,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
-from tests.support.course_items import archive_assignment
+from tests.support.courses.course_items import archive_assignment
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, open_tab, row_of, trigger_menu_item
 from tests.views.forms import wait_for_loaded_dialog

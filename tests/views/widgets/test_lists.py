@@ -10,8 +10,8 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from lms_desktop.client.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.overview.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.courses.assignments import SubmissionType

@@ -39,7 +39,7 @@ from lms_desktop.views.widgets.dialogs import check_box, form_field, line_edit
 from lms_desktop.views.widgets.focus import focus_next
 from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.widgets.reading_order import tab_order
-from tests.support.quiz_items import ITEMS
+from tests.support.quizzes.quiz_items import ITEMS
 from tests.views.accessibility import apply_layouts, find_unheard_text, spoken_at
 from tests.views.runner import Runner
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import OpenApp

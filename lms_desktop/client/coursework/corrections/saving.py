@@ -21,7 +21,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.grading_type import check_grading_change
-from lms_desktop.client.grading.rubrics import inherit_scales, preview_rescore, save_rubric
+from lms_desktop.client.grading.rubrics.rubrics import inherit_scales, preview_rescore, save_rubric
 from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft

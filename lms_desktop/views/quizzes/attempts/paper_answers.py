@@ -4,7 +4,7 @@ from html import escape
 
 from PySide6.QtWidgets import QPushButton
 
-from lms_desktop.client.grading.own_answers import OwnAnswer
+from lms_desktop.client.grading.student.own_answers import OwnAnswer
 from lms_desktop.documents.preview.content import AttachedImage, Embed
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import captioned

@@ -13,10 +13,10 @@ from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading.own_answers import OwnAnswer, load_own_answers
-from lms_desktop.client.grading.own_grades import format_released_grade
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrade_requests import RegradeSubject, load_regrades
+from lms_desktop.client.grading.student.own_answers import OwnAnswer, load_own_answers
+from lms_desktop.client.grading.student.own_grades import format_released_grade
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file

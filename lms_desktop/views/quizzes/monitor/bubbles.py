@@ -11,7 +11,7 @@ from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.paper.responses import AnswerState, BubbleDecision, BubbleField, PaperAnswer
 from lms_desktop.assessment.prompts import AnswerField
 from lms_desktop.assessment.text import item_plain_text
-from lms_desktop.client.grading.script_questions import ScriptQuestion
+from lms_desktop.client.grading.quizzes.script_questions import ScriptQuestion
 from lms_desktop.i18n import _
 from lms_desktop.views.paper.images import ScanImages
 from lms_desktop.views.quizzes.monitor.crops import CropView

@@ -15,9 +15,9 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.assessment.paper.responses import BubbleField, PageRegion
-from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.client.grading.rubrics import are_names_hidden, hide_names
-from lms_desktop.client.grading.script_questions import ScriptQuestion, list_script_questions
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.script_questions import ScriptQuestion, list_script_questions
+from lms_desktop.client.grading.rubrics.rubrics import are_names_hidden, hide_names
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.monitor.crops import (

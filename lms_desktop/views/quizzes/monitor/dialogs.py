@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.quiz import MAX_MINUTES
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.client.quizzes.proctoring import add_time, reopen_attempts
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.session import WriteResult

@@ -2,9 +2,9 @@
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.client.grading.response_sources import UnscoredReason
-from lms_desktop.client.grading.script_questions import ScriptProgress
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.response_sources import UnscoredReason
+from lms_desktop.client.grading.quizzes.script_questions import ScriptProgress
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import button, vbox

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
 from lms_desktop.i18n import _
 from lms_desktop.locales import NO_LOCALE
 from lms_desktop.views.quizzes.items.item_preview import ItemPreview

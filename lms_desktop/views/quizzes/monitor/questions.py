@@ -16,7 +16,7 @@ from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.client.coursework.corrections.parts import ItemPart
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults, QuizScorer
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key

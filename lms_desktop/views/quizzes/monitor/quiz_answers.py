@@ -16,9 +16,9 @@ from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.client.audit.rejections import describe_key_warning, describe_reason
 from lms_desktop.client.formatting import format_exact_time
-from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
-from lms_desktop.client.grading.response_sources import AttemptSource
-from lms_desktop.client.grading.script_questions import count_progress
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
+from lms_desktop.client.grading.quizzes.response_sources import AttemptSource
+from lms_desktop.client.grading.quizzes.script_questions import count_progress
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
     AttemptVersion,

@@ -9,9 +9,13 @@ from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.paper.responses import BubbleDecision
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.client.grading.response_sources import UnscoredReason
-from lms_desktop.client.grading.script_questions import ScriptQuestion, count_progress, script_questions
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizResults
+from lms_desktop.client.grading.quizzes.response_sources import UnscoredReason
+from lms_desktop.client.grading.quizzes.script_questions import (
+    ScriptQuestion,
+    count_progress,
+    script_questions,
+)
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.monitor.bubbles import ReadingDialog, describe_readings

@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
 
 from lms_desktop.assessment.paper.responses import BubbleField, PageRegion
-from lms_desktop.client.grading.script_questions import ScriptQuestion
+from lms_desktop.client.grading.quizzes.script_questions import ScriptQuestion
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.quizzes.monitor.bubbles import BubbleChooser, name_field
 from lms_desktop.views.quizzes.monitor.crop_queue import CropQueuePage, QueuedCrop

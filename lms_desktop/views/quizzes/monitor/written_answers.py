@@ -12,7 +12,7 @@ from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
-from lms_desktop.client.grading.script_questions import ScriptQuestion
+from lms_desktop.client.grading.quizzes.script_questions import ScriptQuestion
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.monitor.bubbles import describe_readings

@@ -22,7 +22,7 @@ from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.terms import period_results
-from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.student.own_grades import load_own_grades
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
@@ -32,7 +32,7 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.gradebook.model.oracle import NO_TERM, Course, Status, View
-from tests.support.pdf_text import page_text
+from tests.support.files.pdf_text import page_text
 
 Snapshot = tuple[int | None, int | None]
 """An issued term total, and the year's total so far."""

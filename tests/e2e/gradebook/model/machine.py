@@ -47,7 +47,6 @@ from lms_desktop.assessment.types.multiple_choice import MultipleChoice
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.audit.rejections import dismiss_submission
-from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
@@ -57,25 +56,26 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, save_terms
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.grade_drafts import save_grade_content, save_grade_draft, save_rescored_drafts
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
 from lms_desktop.client.grading.partners import confirm_partner, remove_partner
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.regrading import regrade
-from lms_desktop.client.grading.response_sources import AttemptSource
-from lms_desktop.client.grading.resubmission import return_for_resubmission
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quizzes.response_sources import AttemptSource
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.release.regrading import regrade
+from lms_desktop.client.grading.release.resubmission import return_for_resubmission
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
+from lms_desktop.client.grading.rubrics import rubrics
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.paper.scripts import save_script
+from lms_desktop.client.plan.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -103,12 +103,12 @@ from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
-from tests.support.held_changes import add_departed_colleague, hold_grade, hold_manual_grade
-from tests.support.newcomers import InvitedStudent, enrol_newcomer
+from tests.support.grades.report_cards import add_tutor_group
+from tests.support.paper.quiz_scripts import decide, scan_script
+from tests.support.paper.scripts import give_script, page_jpeg
+from tests.support.people.held_changes import add_departed_colleague, hold_grade, hold_manual_grade
+from tests.support.people.newcomers import InvitedStudent, enrol_newcomer
 from tests.support.polling import eventually
-from tests.support.quiz_scripts import decide, scan_script
-from tests.support.report_cards import add_tutor_group
-from tests.support.scripts import give_script, page_jpeg
 from tests.support.templates import Templates
 
 MAX_COURSES = 3

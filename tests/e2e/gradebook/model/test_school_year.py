@@ -11,7 +11,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import grade_transfers
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.gradebook.model.machine import CALENDARS, SchoolYear
@@ -19,7 +19,7 @@ from tests.e2e.gradebook.model.oracle import NO_TERM, Scheme
 from tests.e2e.lab import sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support.backups import back_up, restore_school
+from tests.support.recovery.backups import back_up, restore_school
 from tests.support.templates import Templates
 
 

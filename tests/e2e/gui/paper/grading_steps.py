@@ -3,8 +3,8 @@
 from PySide6.QtCore import QPointF
 
 from lms_desktop.client.grading.grading_list import load_grading_list
-from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.grading.rewrap import list_pending_rewraps
+from lms_desktop.client.grading.student.own_grades import load_own_grades
+from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
 from tests.e2e.gui.paper import scanning
 from tests.e2e.gui.paper.questions import ESSAY_POINTS, Question
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
@@ -21,7 +21,7 @@ from tests.e2e.gui.paper.students import (
 )
 from tests.e2e.gui.term.desk import Desk, read_table
 from tests.e2e.gui.term.tasks import MIA, YUSUF
-from tests.support.paper import Mark
+from tests.support.paper.paper import Mark
 from tests.support.polling import eventually
 
 ANNOTATIONS = {MIA: "Cross out more clearly, Mia.", YUSUF: "Fill the bubbles in, Yusuf."}

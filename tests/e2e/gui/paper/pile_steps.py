@@ -25,9 +25,9 @@ from tests.e2e.gui.paper.students import ABSENT, CLASS, NEVER_SIGNED_IN, ON_A_SP
 from tests.e2e.gui.term.desk import Desk, read_table
 from tests.gateway.support import enable_gateway
 from tests.support.name_order import sort_by_first_name
-from tests.support.paper import render_pages
+from tests.support.paper.paper import render_pages
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quizzes.quiz_items import sample_quiz
 from tests.web.chromium import see
 
 IMPORT_TIMEOUT_S = 300

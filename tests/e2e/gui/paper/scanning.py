@@ -7,7 +7,7 @@ from pathlib import Path
 from PIL import Image
 
 from tests.e2e.gui.paper.students import Sheet, find_sheet
-from tests.support import paper
+from tests.support.paper import paper
 
 MISSING = ("Chloé Martin", 2)
 REPEATED = ("Arjun Nair", 1)

@@ -16,7 +16,7 @@ from lms_desktop.assessment.paper.layout import BubbleGroup, PrintedPage, PrintL
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.demo.content import people
 from tests.e2e.gui.paper.questions import ESSAY_POINTS, QUESTIONS, Question
-from tests.support.paper import HABITS, Mark, Pen, render_pages
+from tests.support.paper.paper import HABITS, Mark, Pen, render_pages
 
 CLASS = (
     *people.CLASS,

@@ -51,7 +51,7 @@ from tests.e2e.gui.term.tasks import (
     submit_at_school,
 )
 from tests.e2e.lab import Classroom
-from tests.support.discussions import crack_posts
+from tests.support.courses.discussions import crack_posts
 from tests.support.polling import eventually
 from tests.views.runner import visible_text
 from tests.web.chromium import see, tap

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from lms_desktop.client import signin
+from lms_desktop.client.connection.link import Link
+from lms_desktop.client.connection.timeouts import ClientTimeouts
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.link import Link
 from lms_desktop.client.session import CommandRef, Person, Session, WriteResult
-from lms_desktop.client.timeouts import ClientTimeouts
+from lms_desktop.client.signin import signin
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.storage.database import LEDGER_FILE
 from lms_desktop.node.storage.log_storage import LogStorage

@@ -15,8 +15,8 @@ from unittest.mock import AsyncMock, patch
 import pytest
 
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.grading import rewrap
-from lms_desktop.client.hand_over import hand_over
+from lms_desktop.client.key_sharing import rewrap
+from lms_desktop.client.key_sharing.hand_over import hand_over
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, is_live_sql, join_item

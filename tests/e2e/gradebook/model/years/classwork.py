@@ -15,13 +15,13 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses.placement import new_plan_id
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.discussions.topics import load_discussion, load_student_posts, write_post
 from lms_desktop.client.errors import ContentErasedError, NodeRequestError
 from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.paper.scripts import load_scripts, read_page_image
+from lms_desktop.client.plan.bulk_publishing import publish_items
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -36,7 +36,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.gradebook.model.years.actions import ANSWER_KEY, QUESTION_POINTS, Assignment, Kind
 from tests.e2e.lab import read_single_file, submit_file
-from tests.support.quiz_scripts import scan_script
+from tests.support.paper.quiz_scripts import scan_script
 
 FILE_BYTES = 80_000
 """Large enough for a node to store it as a file, and not in its database of small chunks."""

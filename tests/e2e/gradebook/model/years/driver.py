@@ -15,10 +15,10 @@ import pytest
 from msgspec import structs
 
 from lms_desktop.assessment.grading_scheme import TermWeight
-from lms_desktop.client import class_teachers, hand_over
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.class_setup import class_teachers
 from lms_desktop.client.cohorts import cohorts, memberships
 from lms_desktop.client.courses import copy, years
 from lms_desktop.client.courses.course import add_assignment, create_course, list_courses
@@ -28,10 +28,11 @@ from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grade_release import preview_release, release_grades
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.grading.rewrap_requests import request_rewraps
+from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.release.grade_release import preview_release, release_grades
+from lms_desktop.client.key_sharing import hand_over
+from lms_desktop.client.key_sharing.rewrap import Rewrapper
+from lms_desktop.client.key_sharing.rewrap_requests import request_rewraps
 from lms_desktop.client.machines.year_archives import list_year_files
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
@@ -68,11 +69,12 @@ from tests.e2e.gui.term import clock
 from tests.e2e.lab import has_blob, sign_in
 from tests.e2e.laptop import create_laptop_node, join_laptop
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.support import accounts, year_archives
-from tests.support.attendance import mark_lesson
-from tests.support.exam_attempts import wait_for_quorum
+from tests.support.courses.attendance import mark_lesson
+from tests.support.grades.rollover import LEVELS, publish_drafts
+from tests.support.people import accounts
 from tests.support.polling import eventually
-from tests.support.rollover import LEVELS, publish_drafts
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.recovery import year_archives
 
 
 class _AppStoppedError(Exception):

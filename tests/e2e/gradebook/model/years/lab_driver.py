@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+from lms_desktop.client.connection.link import ConnectionChanged, Event
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.machines.backup import configure_backup
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.report_cards.issuing import share_issued_grades
@@ -41,10 +41,10 @@ from tests.e2e.gradebook.model.years import actions
 from tests.e2e.gradebook.model.years.actions import ADMINISTRATOR
 from tests.e2e.gradebook.model.years.driver import Driver
 from tests.e2e.lab import sign_in
-from tests.support.backups import back_up, restore_latest
-from tests.support.exam_attempts import wait_for_quorum
-from tests.support.network import Network
+from tests.support.machines.network import Network
 from tests.support.polling import eventually
+from tests.support.quizzes.exam_attempts import wait_for_quorum
+from tests.support.recovery.backups import back_up, restore_latest
 from tests.support.timeouts import WAIT_S
 
 FAULT_ONSET_S = 0.3

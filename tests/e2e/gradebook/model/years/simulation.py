@@ -7,7 +7,7 @@ from datetime import date
 from pathlib import Path
 from unittest.mock import patch
 
-from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.client.connection.timeouts import UNATTENDED
 from lms_desktop.demo.school import DemoSchool
 from tests.campaign.lab import FILES_PORT, PORT, Lab
 from tests.e2e.gradebook.model.years import actions, checks
@@ -17,7 +17,7 @@ from tests.e2e.gradebook.model.years.lab_driver import LabDriver
 from tests.e2e.gradebook.model.years.oracle import Oracle
 from tests.e2e.gui.term import clock
 from tests.node.launcher import node_command
-from tests.support.network import NamespaceNetwork
+from tests.support.machines.network import NamespaceNetwork
 
 FOUNDING_DAY = date(2030, 8, 1)
 

@@ -13,8 +13,8 @@ from tests.e2e.gradebook.model.years.lab_story import ClassworkWriter, write_lab
 from tests.e2e.gradebook.model.years.oracle import Oracle
 from tests.e2e.gradebook.model.years.simulation import open_lab, open_school, play
 from tests.support.async_tests import async_test
-from tests.support.network import REQUIREMENTS, can_use_namespaces
-from tests.support.slow_disk import can_slow_disks
+from tests.support.machines.network import REQUIREMENTS, can_use_namespaces
+from tests.support.machines.slow_disk import can_slow_disks
 
 SEEDS = 3
 

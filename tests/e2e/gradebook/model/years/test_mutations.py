@@ -65,7 +65,11 @@ FAULTS = {
         difference="the school did not refuse",
     ),
     "keeper gets no existing keys": Fault(
-        "client/class_teachers.py", "added=added[each]", "added=()", seed=27, difference="key holders of"
+        "client/class_setup/class_teachers.py",
+        "added=added[each]",
+        "added=()",
+        seed=27,
+        difference="key holders of",
     ),
     "leavers stay active": Fault(
         "client/rollover/starting.py",

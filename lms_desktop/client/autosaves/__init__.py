@@ -1,0 +1,1 @@
+"""Values that are replicated outside the log. `files.local_autosaves` keeps those of one computer."""

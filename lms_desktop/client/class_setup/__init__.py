@@ -1,0 +1,1 @@
+"""Sets up a class, and chooses its class teachers."""

@@ -1,0 +1,1 @@
+"""A grader's annotations and reusable comments."""

@@ -1,0 +1,1 @@
+"""Grading outside the app: downloading work, and importing grades and annotated files."""

@@ -1,0 +1,332 @@
+"""Download all submissions for an assignment, with a folder per student and a CSV index.
+
+    Biology - Reef survey/
+        Larsen, Mia (mia) - v2 - on time/
+            survey.ods
+            photos/reef.jpg
+        index.csv
+
+An interrupted download resumes: complete files are not fetched again, and locally modified files are
+preserved. Files are decrypted chunk by chunk to bound memory use. Nothing is written outside the chosen
+folder.
+"""
+
+import asyncio
+import csv
+import hashlib
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.errors import CannotDecryptError, FileWriteError, NodeRequestError
+from lms_desktop.client.exports import remember_export
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.csv_export import (
+    Cell,
+    encode_csv,
+    format_iso_time,
+    parse_exported_csv,
+    save_csv,
+)
+from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
+from lms_desktop.client.files.file_names import fold_name, portable_name
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.grading_list import (
+    GradingList,
+    GradingRow,
+    load_grading_list,
+    open_submission,
+)
+from lms_desktop.client.grading.offline.grade_csv import describe_delivery
+from lms_desktop.client.people.names import surname_first
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.documents.pdf_check import check_header_and_trailer
+from lms_desktop.i18n import _
+from lms_desktop.school.people.people import list_accounts
+from lms_desktop.school.submissions.submissions import SubmissionRow
+
+MAX_CONCURRENT_DOWNLOADS = 6
+INDEX_FILE = "index.csv"
+_HEADINGS = (
+    "username",
+    "name",
+    "file",
+    "status",
+    "version",
+    "submitted",
+    "due",
+    "late",
+    "size",
+    "sha256",
+    "note",
+    "assignment",
+)
+_MAX_FOLDER_NAME_BYTES = 90
+_MAX_NAME_ATTEMPTS = 100
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadProgress:
+    """Progress counted in students. `name` is the student whose download finished last."""
+
+    done: int
+    total: int
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadResult:
+    """The result of a bulk download.
+
+    Attributes:
+        written: The number of files written.
+        skipped: The number of files that already existed.
+        modified: How many of the skipped files have local changes.
+        missing: The number of students without a submission or script.
+        failed: The (student name, reason) of each failed download.
+    """
+
+    folder: Path
+    written: int
+    skipped: int
+    modified: int
+    missing: int
+    failed: tuple[tuple[str, str], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class _DownloadJob:
+    """One student's submission, with the paths of its files relative to `folder`."""
+
+    student: GradingRow
+    submission: DecryptedSubmission
+    folder: Path
+    paths: tuple[str, ...]
+
+
+async def download_submissions(
+    session: Session,
+    *,
+    assignment: int,
+    folder: Path,
+    on_progress: Callable[[DownloadProgress], None] | None = None,
+) -> DownloadResult:
+    """Download each student's current submission into a subfolder of `folder`.
+
+    Cancellation leaves no partial files.
+
+    Raises:
+        FileWriteError: The disk is full, or a destination folder is a link.
+        CannotDecryptError: The grading data cannot be decrypted.
+        NodeUnreachableError: The local node is not responding.
+    """
+    grading_list = await load_grading_list(session, assignment=assignment)
+    target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
+    jobs, failed = await _plan_downloads(session, grading_list, target)
+    written: list[Path] = []
+    skipped = modified = 0
+    done = len(failed)
+    total = len(jobs) + len(failed)
+
+    async def download(job: _DownloadJob) -> None:
+        nonlocal skipped, modified, done
+        try:
+            existing, edited = await _download_files(job, written.append)
+            skipped += existing
+            modified += edited
+        except (CannotDecryptError, NodeRequestError) as error:
+            failed[job.student.student] = str(error)
+        done += 1
+        if on_progress is not None:
+            on_progress(DownloadProgress(done, total, job.student.name))
+
+    try:
+        await run_concurrently(jobs, download, limit=MAX_CONCURRENT_DOWNLOADS)
+        rows = await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone)
+        await save_csv(target / INDEX_FILE, _HEADINGS, rows)
+    finally:  # The folder may also hold the user's annotated files, which must not be offered for deletion.
+        await remember_export(session, *written, target / INDEX_FILE, folder=target)
+    missing = sum(
+        student.current_submission is None and student.expects_work for student in grading_list.rows
+    )
+    names = {student.student: student.name for student in grading_list.rows}
+    failures = tuple((names[student], reason) for student, reason in failed.items())
+    return DownloadResult(target, len(written), skipped, modified, missing, failures)
+
+
+async def load_surnames(session: Session) -> dict[int, str]:
+    """Return each person's recorded surname by their ID, or "" if none was entered."""
+    return {account.person: account.surname for account in await session.query(list_accounts)}
+
+
+def student_folder_name(
+    student: GradingRow, version: SubmissionRow, *, surname: str = "", shares_username: bool = False
+) -> str:
+    """Return a folder name such as "Larsen, Mia (mia) - v2 - on time".
+
+    The username keeps it unique even if the name is truncated. If two students share a username, their IDs
+    are added.
+    """
+    display_name = surname_first(student.name, surname) or student.username
+    number = f" {student.student}" if shares_username else ""
+    timing = _("late") if version.is_late else _("on time")
+    suffix = f"{number} ({student.username}) - v{version.number} - {timing}"
+    return portable_name(
+        display_name, suffix=suffix, max_bytes=max(_MAX_FOLDER_NAME_BYTES, len(suffix.encode()) + 1)
+    )
+
+
+def _assignment_folder(folder: Path, grading_list: GradingList) -> Path:
+    """Return the folder of an earlier download of this assignment, or create one."""
+    name = f"{grading_list.course.content.title} - {grading_list.row.content.title}"
+    assignment = grading_list.row.assignment
+    for number in range(1, _MAX_NAME_ATTEMPTS):
+        suffix = "" if number == 1 else f" ({number})"
+        path = folder / portable_name(name, suffix=suffix, fallback=_("Assignment"))
+        try:
+            path.mkdir(parents=True)
+        except FileExistsError:
+            if path.is_symlink() or not path.is_dir() or not _belongs_to_assignment(path, assignment):
+                continue
+        except OSError as error:
+            raise file_write_error(path, error) from error
+        _start_index(path, assignment)
+        return path
+    raise FileWriteError(
+        _("This folder already contains too many downloads with this name."),
+        location=str(folder),
+        hint=_("Choose another folder."),
+    )
+
+
+def _start_index(path: Path, assignment: int) -> None:
+    """Record the assignment ID before the first file, so that an interrupted download can resume."""
+    index = path / INDEX_FILE
+    try:
+        if not index.exists():
+            with index.open("xb") as file:
+                file.write(encode_csv(_HEADINGS, [(*("" for _heading in _HEADINGS[1:]), assignment)]))
+    except OSError as error:
+        raise file_write_error(path, error) from error
+
+
+def _belongs_to_assignment(path: Path, assignment: int) -> bool:
+    try:
+        headings, first, *_others = parse_exported_csv((path / INDEX_FILE).read_text("utf-8-sig"))
+    except (OSError, ValueError, csv.Error):
+        return False
+    return dict(zip(headings, first, strict=False)).get("assignment") == str(assignment)
+
+
+async def _plan_downloads(
+    session: Session, grading_list: GradingList, target: Path
+) -> tuple[list[_DownloadJob], dict[int, str]]:
+    """Return the download jobs, and an error by student ID for each submission that cannot be opened."""
+    surnames = await load_surnames(session)
+    username_counts = Counter(student.username for student in grading_list.rows)
+    jobs: list[_DownloadJob] = []
+    failed: dict[int, str] = {}
+    for student in grading_list.rows:
+        if student.current_version is None:
+            continue
+        version = student.version_to_grade or student.current_version
+        try:
+            submission = await open_submission(session, version=version)
+        except (CannotDecryptError, NodeRequestError) as error:
+            failed[student.student] = str(error)
+            continue
+        name = student_folder_name(
+            student,
+            version,
+            surname=surnames.get(student.student, ""),
+            shares_username=username_counts[student.username] > 1,
+        )
+        jobs.append(
+            _DownloadJob(
+                student,
+                submission,
+                target / name,
+                tuple(await asyncio.to_thread(safe_relative_paths, submission.files)),
+            )
+        )
+    names = {fold_name(job.folder.name) for job in jobs}
+    assert len(names) == len(jobs), "folder names must be unique"
+    return jobs, failed
+
+
+async def _download_files(job: _DownloadJob, on_written: Callable[[Path], None]) -> tuple[int, int]:
+    """Write a student's missing files, and return the (skipped, modified) counts."""
+    skipped = modified = 0
+    resumed = await asyncio.to_thread(job.folder.exists)
+    for file, relative_path in zip(job.submission.files, job.paths, strict=True):
+        path = job.folder / relative_path
+        if resumed and await asyncio.to_thread(_is_downloaded, path, file):
+            skipped += 1
+        elif resumed and await asyncio.to_thread(_is_locally_modified, path):
+            skipped += 1
+            modified += 1
+        else:
+            await save_file(job.submission, file, job.folder.parent, f"{job.folder.name}/{relative_path}")
+            on_written(path)
+    return skipped, modified
+
+
+def _is_downloaded(path: Path, file: FileEntry) -> bool:
+    try:
+        if path.is_symlink() or path.stat().st_size != file.size:
+            return False
+        with path.open("rb") as stream:
+            return hashlib.file_digest(stream, "sha256").digest() == file.sha256
+    except OSError:
+        return False
+
+
+def _is_locally_modified(path: Path) -> bool:
+    """Return whether a file that differs from the submission should be preserved.
+
+    Downloads are atomic, so a difference means that someone edited it. Only in a PDF can later truncation be
+    detected.
+    """
+    try:
+        if path.is_symlink() or not path.is_file() or not path.stat().st_size:
+            return False
+        return path.suffix.lower() != ".pdf" or not check_header_and_trailer(path)
+    except OSError:
+        return False
+
+
+def _index_rows(
+    grading_list: GradingList, jobs: list[_DownloadJob], failed: dict[int, str], zone: str
+) -> list[tuple[Cell, ...]]:
+    by_student = {job.student.student: job for job in jobs}
+    lines: list[tuple[Cell, ...]] = []
+    assignment = grading_list.row.assignment
+    for student in grading_list.rows:
+        job = by_student.get(student.student)
+        common = (student.username, student.name)
+        due = format_iso_time(student.due, zone)
+        if job is None or student.student in failed:
+            status = describe_delivery(student, now_ms()) if student.current_version is None else "failed"
+            lines.append((*common, "", status, None, "", due, "", None, "", "", assignment))
+            continue
+        version = job.submission.version
+        lines += [
+            (
+                *common,
+                f"{job.folder.name}/{relative_path}",
+                "late" if version.is_late else "on time",
+                version.number,
+                format_iso_time(version.timestamp, zone),
+                due,
+                version.late_text,
+                file.size,
+                file.sha256.hex(),
+                job.submission.note,
+                assignment,
+            )
+            for file, relative_path in zip(job.submission.files, job.paths, strict=True)
+        ]
+    return lines

@@ -1,0 +1,1 @@
+"""Editing an assignment's rubric. `grading.rubric_scores` keeps grades consistent with it."""

@@ -1,0 +1,1 @@
+"""How scripts, the scanned pages of tests on paper, follow their grades."""

@@ -1,0 +1,118 @@
+"""A student's own list of grades."""
+
+import asyncio
+
+from msgspec.structs import asdict
+
+from lms_desktop.client.courses.granted_time import excuse_granted_time
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.keys.encryption import GradeContent
+from lms_desktop.client.session import Session
+from lms_desktop.client.statuses import grade_result, load_grade_results
+from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
+from lms_desktop.client.submissions.status_labels import work_badge
+from lms_desktop.client.submissions.student_assignment import (
+    ReleasedGrade,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.grading.grades import list_student_grades
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_student_statuses,
+)
+from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
+from lms_desktop.school.years import ALL_COURSES, CourseScope
+
+
+class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
+    """An assignment on the student's My work page. `content` is empty until the grade is released."""
+
+    content: GradeContent
+    late_penalty: int = 0
+    result: GradeResult = GradeResult.NONE
+
+    def facts(self, now: int) -> WorkFacts:
+        return super().facts(now)._replace(released=self.result)
+
+    @property
+    def earned(self) -> int | None:
+        """The hundredths of a point that count, after the late deduction."""
+        return None if self.content.points is None else self.content.points - self.late_penalty
+
+
+async def load_own_grades(
+    session: Session, scope: CourseScope = ALL_COURSES
+) -> tuple[StudentGradeEntry, ...]:
+    """Return the signed-in student's assignments in `scope`, with their released grades.
+
+    Raises:
+        CannotDecryptError: A grade cannot be decrypted.
+    """
+    viewer = session.person.number
+    released, accommodations = await asyncio.gather(
+        session.query(list_student_grades, viewer, scope=scope), load_accommodations(session, scope)
+    )
+    rows = {row.grade: row for row in released}
+    statuses = await session.query(list_student_statuses, viewer, accommodations, scope=scope)
+    statuses = await excuse_granted_time(session, statuses)
+    graded = [(rows[status.released], status) for status in statuses if status.released in rows]
+    counted = await count_own_grades(session, graded)
+    grades = {status.assignment: grade for (_row, status), grade in zip(graded, counted, strict=True)}
+    # A grade that awaits the student's new keys has an explanation as its feedback, but is not feedback.
+    unscored = [row.grade for row, status in graded if grades[status.assignment].content.points is None]
+    results = await load_grade_results(session, unscored)
+    entries = []
+    for status in statuses:
+        content, penalty = grades.get(status.assignment, OwnGrade(GradeContent()))
+        if status.is_listed:
+            result = results.get(status.released or 0, grade_result(content))
+            entries.append(
+                StudentGradeEntry(**asdict(status), content=content, late_penalty=penalty, result=result)
+            )
+    return tuple(entries)
+
+
+def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
+    """Return the label and colour tone for an assignment's status."""
+    if entry.has_unread_grade:
+        return _("New"), "accent"
+    return work_badge(entry, now_ms())
+
+
+def format_score(entry: StudentGradeEntry) -> str:
+    """Format the points that count for a list, as in "7 / 10 (late)"."""
+    if entry.grading is GradingType.UNGRADED:
+        return _("Ungraded")
+    if entry.grading is GradingType.COMPLETION and entry.earned is not None and not entry.late_penalty:
+        return format_grade(entry.content.points, entry.grading)
+    score = f"{format_points(entry.earned)} / {format_points(entry.points)}"
+    return _("{grade} (late)").format(grade=score) if entry.late_penalty else score
+
+
+def format_released_grade(grade: ReleasedGrade) -> str:
+    """Format a grade before any late deduction, as in "7 of 10" or "Complete"."""
+    if not grade.is_readable:
+        return _("Not available yet")
+    if grade.content.points is None or grade.grading is not GradingType.POINTS:
+        return format_grade(grade.content.points, grade.grading)
+    return _("{points} of {maximum}").format(
+        points=format_points(grade.content.points), maximum=format_points(grade.max_points)
+    )
+
+
+def describe_graded_version(grade: ReleasedGrade) -> str:
+    """Say that a grade is not for the student's current submission, or return ""."""
+    return _("This grade is for an earlier version of your work.") if grade.is_for_earlier_version else ""
+
+
+def describe_late_deduction(grade: ReleasedGrade) -> str:
+    """Say what a grade counts as after its late deduction, or return "" if it has none."""
+    if not (grade.content.points and grade.late_penalty):
+        return ""
+    return _("{points} of {maximum} after the late deduction").format(
+        points=format_points(grade.content.points - grade.late_penalty),
+        maximum=format_points(grade.max_points),
+    )

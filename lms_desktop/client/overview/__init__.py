@@ -1,0 +1,1 @@
+"""What a user sees across all of their courses."""

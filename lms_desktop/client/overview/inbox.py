@@ -1,0 +1,849 @@
+"""Collect the signed-in user's notifications from every part of the app.
+
+Items never contain grades, feedback or question text, so they are safe to show as desktop notifications.
+"""
+
+import contextlib
+import time
+from collections.abc import Callable, Collection, Hashable, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from lms_desktop.client.audit.rejections import (
+    RejectionNotice,
+    list_unrecorded_rejections,
+    load_author_notices,
+    load_staff_notices,
+)
+from lms_desktop.client.autosaves.synced_autosaves import (
+    TYPED_ANSWER_TOPIC,
+    WORKSPACE_TOPIC,
+    list_quarantined_saves,
+)
+from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.extensions import list_override_conflicts
+from lms_desktop.client.courses.granted_time import excuse_granted_time
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.discussions.topics import describe_replies, group_replies
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
+from lms_desktop.client.grading.regrade_requests import list_recent_replies
+from lms_desktop.client.machines import backup as backup_api
+from lms_desktop.client.machines.machines import DAY_MS, load_overview
+from lms_desktop.client.messages.threads import list_unanswered_threads
+from lms_desktop.client.overview.dashboard import StudentOverview, load_student_overview
+from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
+from lms_desktop.client.quizzes.autosaves import AttemptAnswers
+from lms_desktop.client.report_cards.checklist import list_classes_without_cards
+from lms_desktop.client.report_cards.corrected_cards import list_cards_to_sign_again
+from lms_desktop.client.report_cards.own_cards import list_new_cards
+from lms_desktop.client.rollover.course_setup import load_pending_copies
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.decryption import find_conflicting_version
+from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.discussions.listing import (
+    list_topic_reviews,
+    list_unread_topic_replies,
+)
+from lms_desktop.school.gradebook.grade_transfers import list_open_offers
+from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
+from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests
+from lms_desktop.school.outcomes import Changes, outcome_message
+from lms_desktop.school.paper.returned import UnreadScriptRow
+from lms_desktop.school.people.recovery_kit import (
+    AdministratorAppoint,
+    KitRegister,
+    KitReplace,
+    KitSuspend,
+    list_kit_events,
+)
+from lms_desktop.school.revisions import list_edit_conflicts
+from lms_desktop.school.submissions.partners import list_partner_withdrawals, list_unconfirmed_partners
+from lms_desktop.school.submissions.receipt_verification import list_pending_claims
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_held_statuses,
+    list_late_assignment_submissions,
+    list_late_submissions,
+)
+from lms_desktop.school.submissions.submissions import (
+    SubmissionRow,
+    list_student_submissions,
+    list_submissions_by_id,
+)
+from lms_desktop.school.years import CURRENT_COURSES
+from lms_desktop.trust.latest_value import QUARANTINE_PREFIX
+
+INBOX_CHANGES = (
+    Changes.COURSES
+    | Changes.ASSIGNMENTS
+    | Changes.GRADES
+    | Changes.PEOPLE
+    | Changes.MESSAGES
+    | Changes.DISCUSSIONS
+    | Changes.ANNOUNCEMENTS
+    | Changes.MATERIALS
+    | Changes.SUBMISSIONS
+    | Changes.PROGRESS
+)
+"""The kinds of ledger change after which the inbox must be reloaded."""
+MAX_QUESTIONS = 20
+MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
+SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
+OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+
+KIT_NOTICE_TTL_MS = 90 * DAY_MS  # The kit may be used during the holidays.
+CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
+
+
+class InboxKind(StrEnum):
+    """The subject of an inbox item, which determines its label and the page it opens."""
+
+    FEEDBACK = "feedback"
+    MESSAGE = "message"
+    REPORT_CARD = "report_card"
+    CORRECTED_CARD = "corrected_card"
+    TERM_END = "term_end"
+    REPLY = "reply"
+    TOPIC_REPLY = "topic_reply"
+    REPORTED_POSTS = "reported_posts"
+    WAITING_POSTS = "waiting_posts"
+    CLASS_ANSWER = "class_answer"
+    ANNOUNCEMENT = "announcement"
+    MATERIAL = "material"
+    ASSIGNMENT = "assignment"
+    DISCUSSION = "discussion"
+    REJECTED = "rejected"
+    REJECTED_WORK = "rejected_work"
+    UNSYNCED = "unsynced"
+    PENDING_REWRAP = "pending_rewrap"
+    CONFLICT = "conflict"
+    GRADE_CONFLICT = "grade_conflict"
+    QUESTION = "question"
+    LATE = "late"
+    HELD = "held"
+    REGRADE = "regrade"
+    CLAIM = "claim"
+    PARTNER = "partner"
+    TRANSFER = "transfer"
+    COPY_COURSE = "copy_course"
+    BACKUP = "backup"
+    MACHINE = "machine"
+    ALARM = "alarm"
+    RECOVERY_KIT = "recovery_kit"
+
+
+@dataclass(frozen=True, slots=True)
+class InboxItem:
+    """One notification.
+
+    Attributes:
+        key: Identifies the item across reloads.
+        timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
+        number: Id of the record to open. Its type depends on `kind`. A group has none.
+        course: Id of the related course, or 0.
+        notice: The details of a rejected command, if the notification is about one.
+        post: The post to show in the topic `number`.
+    """
+
+    kind: InboxKind
+    key: Hashable
+    title: str
+    subtitle: str
+    timestamp_ms: int = 0
+    number: int = 0
+    course: int = 0
+    student: int | None = None
+    notice: RejectionNotice | None = None
+    post: int | None = None
+
+
+async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
+    """Return the user's notifications: those without a timestamp first, then newest first."""
+    role = session.person.role
+    if role == Role.STUDENT:
+        overview = await load_student_overview(session)
+        items = [
+            *_grade_items(overview, await list_new_scripts(session)),
+            *_student_items(overview),
+            *await _assignment_items(session, [*overview.due, *overview.practice]),
+            *await _topic_reply_items(session),
+            *await _report_card_items(session),
+            *await _submission_conflict_items(session),
+            *await _quarantined_save_items(session),
+        ]
+        announcements = overview.announcements
+    else:
+        accommodations = await load_accommodations(session, CURRENT_COURSES)
+        items = [
+            *await _question_items(session),
+            *await _topic_review_items(session),
+            *await _transfer_items(session),
+            *await _corrected_card_items(session),
+            *await _term_end_items(session),
+            *await _copy_course_items(session),
+            *await _late_submission_items(
+                session, await session.query(list_late_submissions, session.person.number, accommodations)
+            ),
+            *await _claim_items(session, accommodations),
+            *await _partner_items(session),
+            *await _held_items(session, accommodations),
+            *await _rejected_work_items(session),
+            *await _recovery_kit_items(session),
+        ]
+        items += await _edit_conflict_items(session)
+        items += await _grade_conflict_items(session)
+        announcements = await list_recent_announcements(session)
+    if role == Role.ADMINISTRATOR:
+        items += await _administrator_items(session)
+    items += await _regrade_items(session)
+    items += _announcement_items(session, announcements)
+    items += await _rejection_items(session)
+    items += await _unsynced_items(session)
+    return _sort_items(items)
+
+
+async def reload_submission_items(
+    session: Session, inbox: Sequence[InboxItem], assignments: Collection[int]
+) -> tuple[InboxItem, ...]:
+    """Update a staff member's inbox after students have submitted to these assignments."""
+    accommodations = await load_accommodations(session, CURRENT_COURSES)
+    items = [
+        item
+        for item in inbox
+        if item.kind
+        not in (
+            InboxKind.CLAIM,
+            InboxKind.PARTNER,
+            InboxKind.HELD,
+            InboxKind.REJECTED_WORK,
+            InboxKind.REJECTED,
+        )
+        and not (item.kind == InboxKind.LATE and item.number in assignments)
+    ]
+    for assignment in assignments:
+        items += await _late_submission_items(
+            session,
+            await session.query(
+                list_late_assignment_submissions, assignment, session.person.number, accommodations
+            ),
+        )
+    items += await _claim_items(session, accommodations)
+    items += await _partner_items(session)
+    items += await _held_items(session, accommodations)
+    items += await _rejected_work_items(session)
+    items += await _rejection_items(session)
+    return _sort_items(items)
+
+
+def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
+    return tuple(sorted(items, key=lambda item: (item.timestamp_ms != 0, -item.timestamp_ms)))
+
+
+def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) -> list[InboxItem]:
+    """Replace a course's notifications with one summary if it has more than `MAX_UNGROUPED`.
+
+    `title` returns the summary's template for a count.
+    """
+    courses: dict[int, list[InboxItem]] = {}
+    for item in _sort_items(items):
+        courses.setdefault(item.course, []).append(item)
+    for course, group in courses.items():
+        if (n := len(group)) > MAX_UNGROUPED:
+            courses[course] = [replace(group[0], title=title(n).format(n=n), number=0)]
+    return [item for group in courses.values() for item in group]
+
+
+def _grade_items(overview: StudentOverview, scripts: Sequence[UnreadScriptRow]) -> list[InboxItem]:
+    """Return a notification for each assignment with a newly returned paper test, or else an unread grade."""
+    returned = {
+        row.assignment: InboxItem(
+            InboxKind.FEEDBACK,
+            (InboxKind.FEEDBACK, row.item),
+            describe_return(row),
+            row.course_title,
+            row.released_at,
+            row.assignment,
+            row.course,
+        )
+        for row in scripts
+    }
+    graded = [
+        InboxItem(
+            InboxKind.FEEDBACK,
+            (InboxKind.FEEDBACK, row.assignment, row.released_at),
+            _("Feedback on “{title}”").format(title=row.title),
+            row.course_title,
+            row.released_at or 0,
+            row.assignment,
+            row.course,
+        )
+        for row in overview.feedback
+        if row.has_unread_grade and row.assignment not in returned
+    ]
+    return [*returned.values(), *graded]
+
+
+def _student_items(overview: StudentOverview) -> list[InboxItem]:
+    items = []
+    for reply in overview.replies:
+        subtitle = reply.assignment_title or reply.course_title
+        if reply.to_class or reply.question is None:
+            kind = InboxKind.CLASS_ANSWER
+            number = reply.item
+            title = _("Answer shared with the class: “{title}”").format(title=reply.title)
+        elif reply.starts_thread:
+            kind = InboxKind.MESSAGE
+            number = reply.question
+            title = _("{name} sent you a message").format(name=reply.name)
+        else:
+            kind = InboxKind.REPLY
+            number = reply.question
+            title = _("{name} replied").format(name=reply.name)
+        key = (kind, reply.item)
+        items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
+    materials = [
+        InboxItem(
+            InboxKind.MATERIAL,
+            (InboxKind.MATERIAL, row.material, row.timestamp),
+            (_("New material: “{title}”") if row.read is None else _("Updated material: “{title}”")).format(
+                title=row.content.title
+            ),
+            row.course_title,
+            row.timestamp,
+            row.material,
+            row.course,
+        )
+        for row in overview.materials
+    ]
+    items += _group_by_course(
+        materials, lambda n: ngettext("{n} new or updated material", "{n} new or updated materials", n)
+    )
+    items += [
+        InboxItem(
+            InboxKind.PENDING_REWRAP,
+            (InboxKind.PENDING_REWRAP, row.course),
+            ngettext(
+                "{n} earlier item will be available after an instructor signs in",
+                "{n} earlier items will be available after an instructor signs in",
+                row.items,
+            ).format(n=row.items),
+            row.title,
+            course=row.course,
+            number=row.course,
+        )
+        for row in overview.pending_rewraps
+    ]
+    return items
+
+
+async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
+    """Return an item per assignment that the student has not opened yet, or must resubmit."""
+    unseen = await load_unseen_assignments(session, outstanding)
+    withdrawals = await session.query(list_partner_withdrawals, session.person.number)
+    withdrawn = {row.assignment: row.withdrawn for row in withdrawals}
+    returned: list[InboxItem] = []
+    new: list[InboxItem] = []
+    for row in outstanding:
+        if row.needs_resubmission:
+            title = _("Resubmission requested: “{title}”")
+            timestamp = row.released_at or 0
+        elif row.assignment in withdrawn:
+            title = _("Your partner unsubmitted “{title}”")
+            timestamp = withdrawn[row.assignment]
+        elif row.assignment in unseen:
+            title = _(row.kind.wording.announcement)
+            timestamp = unseen[row.assignment]
+        else:
+            continue
+        kind = InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
+        title = title.format(title=row.title)
+        key = (kind, row.assignment, withdrawn.get(row.assignment, row.submission))
+        items = returned if row.needs_resubmission or row.assignment in withdrawn else new
+        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
+    assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
+    topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
+    return [
+        *returned,
+        *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
+        *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
+    ]
+
+
+async def _corrected_card_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.CORRECTED_CARD
+    title = _("Report card to sign again: {name}")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            title.format(name=row.name),
+            row.title,
+            row.timestamp,
+            row.term,
+            row.course,
+        )
+        for row in await list_cards_to_sign_again(session)
+    ]
+
+
+async def _term_end_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.TERM_END
+    title = _("Prepare the report cards for {term}")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.course, term.id),
+            title.format(term=term.name),
+            row.content.title,
+            number=term.id,
+            course=row.course,
+        )
+        for row, term in await list_classes_without_cards(session)
+    ]
+
+
+async def _report_card_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.REPORT_CARD
+    title = _("Your report card is ready")
+    return [
+        InboxItem(kind, (kind, row.item), title, session.school, row.released_at or 0, row.slot, row.course)
+        for row in await list_new_cards(session)
+    ]
+
+
+async def _quarantined_save_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment with a save that arrived after the student's passphrase was reset."""
+    if session.person.key == 1:
+        return []
+    topics = (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC, AttemptAnswers.TOPIC)
+    values = await list_quarantined_saves(session, session.person.number, topics)
+    items = []
+    for assignment in sorted({value.subject for value in values}):
+        with contextlib.suppress(InvalidInputError):  # unpublished since
+            row = await get_assignment(session, assignment)
+            if row.quiz is None:
+                template = _("Review a save made with your old passphrase: “{title}”")
+            else:
+                template = _("Ask your instructor about answers saved with your old passphrase: “{title}”")
+            title = template.format(title=row.content.title)
+            key = (InboxKind.CONFLICT, QUARANTINE_PREFIX, assignment)
+            subtitle = (await get_course(session, row.course)).content.title
+            items.append(InboxItem(InboxKind.CONFLICT, key, title, subtitle, 0, assignment, row.course))
+    return items
+
+
+async def _submission_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment where the student's latest submission is not the current one."""
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    versions: dict[int, list[SubmissionRow]] = {}
+    for row in await session.query(
+        list_student_submissions, session.person.number, (), scope=CURRENT_COURSES
+    ):
+        versions.setdefault(row.assignment, []).append(row)
+    items = []
+    for assignment, rows in versions.items():
+        last = rows[0] if rows[0].held else find_conflicting_version(rows)
+        if last is not None and last.timestamp >= since:
+            template = (
+                _("Your submission arrived after closing: “{title}”")
+                if last.held
+                else _("Your latest submission will not be graded: “{title}”")
+            )
+            title = template.format(title=last.title)
+            key = (InboxKind.CONFLICT, last.submission)
+            subtitle = rows[0].course_title
+            items.append(
+                InboxItem(
+                    InboxKind.CONFLICT, key, title, subtitle, last.timestamp, assignment, rows[0].course
+                )
+            )
+    return items
+
+
+async def _regrade_items(session: Session) -> list[InboxItem]:
+    """Return a grader's unanswered regrade requests, or a student's recent replies."""
+    person = session.person.number
+    if session.person.role is Role.STUDENT:
+        rows = await list_recent_replies(session)
+        kind = InboxKind.FEEDBACK
+        title = _("Your regrade request was answered: “{title}”")
+    else:
+        rows = await session.query(list_open_regrade_requests, person)
+        kind = InboxKind.REGRADE
+        title = _("Regrade request: “{title}”")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            title.format(title=row.title),
+            row.course_title,
+            row.timestamp,
+            row.assignment,
+            row.course,
+            row.student,
+        )
+        for row in rows
+    ]
+
+
+async def _transfer_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.TRANSFER,
+            (InboxKind.TRANSFER, row.offer),
+            _("Grades offered for {name}").format(name=row.name),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_open_offers, session.person.number)
+    ]
+
+
+async def _copy_course_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.COPY_COURSE,
+            (InboxKind.COPY_COURSE, pending.row.course),
+            _("Waiting for last year's content"),
+            pending.row.title,
+            pending.row.timestamp,
+            course=pending.row.course,
+        )
+        for pending in await load_pending_copies(session)
+    ]
+
+
+async def _question_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.QUESTION,
+            (InboxKind.QUESTION, thread.question, thread.last_timestamp),
+            _("{name} is waiting for a reply").format(name=thread.name),
+            thread.assignment_title or thread.course_title,
+            thread.last_timestamp,
+            thread.question,
+            thread.course,
+        )
+        for thread in await list_unanswered_threads(session, limit=MAX_QUESTIONS)
+    ]
+
+
+async def _topic_reply_items(session: Session) -> list[InboxItem]:
+    """Return an item per topic with unread replies to the student. It opens the oldest of them."""
+    rows = await session.query(list_unread_topic_replies, session.person.number)
+    items = []
+    for assignment, replies in group_replies(rows).items():
+        newest = replies[0]
+        items.append(
+            InboxItem(
+                InboxKind.TOPIC_REPLY,
+                (InboxKind.TOPIC_REPLY, newest.post),
+                describe_replies(replies),
+                newest.course_title,
+                newest.timestamp,
+                assignment,
+                newest.course,
+                post=replies[-1].post,
+            )
+        )
+    return items
+
+
+async def _topic_review_items(session: Session) -> list[InboxItem]:
+    """Return an item per topic with reported posts, and one per topic with posts to approve."""
+    items = []
+    for row in await session.query(list_topic_reviews, session.person.number):
+        reported = ngettext("{n} reported post: “{title}”", "{n} reported posts: “{title}”", row.reported)
+        waiting = ngettext("{n} post to approve: “{title}”", "{n} posts to approve: “{title}”", row.waiting)
+        # Each report is announced anew. A class's posts are announced once.
+        for kind, n, title, timestamp, key in (
+            (InboxKind.REPORTED_POSTS, row.reported, reported, row.reported_at, row.reported_at),
+            (InboxKind.WAITING_POSTS, row.waiting, waiting, row.waiting_at, 0),
+        ):
+            if n:
+                text = title.format(n=n, title=row.title)
+                where = row.assignment, row.course
+                items.append(
+                    InboxItem(kind, (kind, row.assignment, key), text, row.course_title, timestamp, *where)
+                )
+    return items
+
+
+async def _late_submission_items(
+    session: Session, statuses: Sequence[SubmissionStatusRow]
+) -> list[InboxItem]:
+    """Return an item per assignment that has ungraded late submissions."""
+    late: dict[int, list[SubmissionStatusRow]] = {}
+    for row in await excuse_granted_time(session, statuses):
+        if row.is_late:
+            late.setdefault(row.assignment, []).append(row)
+    items = []
+    for assignment, rows in late.items():
+        n = len(rows)
+        newest = max(row.submitted or 0 for row in rows)
+        title = ngettext(
+            "{n} late submission to review: “{title}”", "{n} late submissions to review: “{title}”", n
+        ).format(n=n, title=rows[0].title)
+        key = (InboxKind.LATE, assignment, newest)
+        subtitle = rows[0].course_title
+        course = rows[0].course
+        items.append(InboxItem(InboxKind.LATE, key, title, subtitle, newest, assignment, course))
+    return items
+
+
+async def _held_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per student whose work arrived after closing, until it is accepted or graded."""
+    statuses = await session.query(list_held_statuses, session.person.number, accommodations)
+    by_version = {status.held: status for status in statuses if status.held}
+    items = []
+    for version in await session.query(list_submissions_by_id, tuple(by_version)) if by_version else ():
+        status = by_version[version.submission]
+        if (status.released_at or 0) > version.timestamp:
+            continue
+        title = _("Work by {name} arrived after closing: “{title}”").format(
+            name=status.name, title=status.title
+        )
+        key = (InboxKind.HELD, version.submission)
+        items.append(
+            InboxItem(
+                InboxKind.HELD,
+                key,
+                title,
+                status.course_title,
+                version.timestamp,
+                status.assignment,
+                status.course,
+                status.student,
+            )
+        )
+    return items
+
+
+async def _rejected_work_items(session: Session) -> list[InboxItem]:
+    """Return an item per student and assignment with rejected work, until it is accepted or dismissed."""
+    return [
+        InboxItem(
+            InboxKind.REJECTED_WORK,
+            (InboxKind.REJECTED_WORK, notice.row.rejection),
+            notice.heading,
+            notice.row.course_title,
+            notice.row.timestamp,
+            notice.row.assignment if notice.row.is_kept else 0,
+            notice.row.course,
+            notice.row.author,
+            notice,
+        )
+        for notice in await load_staff_notices(session)
+    ]
+
+
+async def _claim_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per assignment with claims for submissions lost in disaster recovery."""
+    return [
+        InboxItem(
+            InboxKind.CLAIM,
+            (InboxKind.CLAIM, row.assignment, row.newest),
+            ngettext(
+                "{n} lost submission claim to review: “{title}”",
+                "{n} lost submission claims to review: “{title}”",
+                row.claims,
+            ).format(n=row.claims, title=row.title),
+            row.course_title,
+            row.newest,
+            row.assignment,
+            row.course,
+        )
+        for row in await session.query(list_pending_claims, session.person.number, accommodations)
+    ]
+
+
+async def _partner_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment with partners to confirm. They can be named after the work is graded."""
+    return [
+        InboxItem(
+            InboxKind.PARTNER,
+            (InboxKind.PARTNER, row.assignment),
+            ngettext(
+                "{n} partner to confirm: “{title}”", "{n} partners to confirm: “{title}”", row.partners
+            ).format(n=row.partners, title=row.title),
+            row.course_title,
+            number=row.assignment,
+            course=row.course,
+            student=row.submitter,
+        )
+        for row in await session.query(list_unconfirmed_partners, session.person.number)
+    ]
+
+
+async def _edit_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per record where the user's edit lost to a concurrent one.
+
+    A queued edit may commit long after its dialog has closed, so the conflict is reported here.
+    """
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = {}
+    rows = await session.query(list_edit_conflicts, session.person.number, since)
+    for row in (*rows, *await list_override_conflicts(session, since)):
+        title = (
+            _("Your change for {name} was not applied: “{title}”")
+            if row.student
+            else _("Your change was not applied: “{title}”")
+        )
+        items[row.item, row.student] = InboxItem(
+            InboxKind.CONFLICT,
+            (InboxKind.CONFLICT, row.losing_revision),
+            title.format(title=row.title, name=row.name),
+            row.course_title or session.school,
+            row.timestamp,
+            row.item if row.student else 0,
+            row.course,
+        )
+    return list(items.values())
+
+
+async def _grade_conflict_items(session: Session) -> list[InboxItem]:
+    """Return notifications about grades that two graders edited at the same time.
+
+    The grader whose edit lost is notified until they resolve the conflict, and the other grader for a week.
+    """
+    person = session.person.number
+    kind = InboxKind.GRADE_CONFLICT
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            _("You and a colleague edited the same gradebook cell"),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_manual_conflicts, person)
+    ]
+    for row, _conflict in await load_grade_conflicts(session):
+        if row.author == person:
+            title = _("Your grade was not applied: “{title}”").format(title=row.title)
+        elif row.current_author == person and row.timestamp >= since:
+            title = _("{name} entered a different grade: “{title}”").format(
+                name=row.author_name, title=row.title
+            )
+        else:
+            continue
+        where = row.assignment, row.course, row.student
+        items.append(InboxItem(kind, (kind, row.grade), title, row.course_title, row.timestamp, *where))
+    return items
+
+
+async def _recovery_kit_items(session: Session) -> list[InboxItem]:
+    """Tell all staff about the recovery kit's use, so that nobody takes over the school unnoticed."""
+    titles = {
+        KitRegister.KIND: _("{name} registered the recovery kit"),
+        KitReplace.KIND: _("{name} printed a new recovery kit"),
+        KitSuspend.KIND: _("{name} suspended the recovery kit"),
+        AdministratorAppoint.KIND: _("The recovery kit appointed {name} as an administrator"),
+    }
+    kind = InboxKind.RECOVERY_KIT
+    return [
+        InboxItem(
+            kind, (kind, row.counter), titles[row.kind].format(name=row.name), session.school, row.timestamp
+        )
+        for row in await session.query(list_kit_events, await session.now_ms() - KIT_NOTICE_TTL_MS)
+    ]
+
+
+async def _administrator_items(session: Session) -> list[InboxItem]:
+    items = []
+    cluster = await load_overview(session, include_tutors=False)
+    if cluster.status.alarm_text:
+        subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")
+        items.append(
+            InboxItem(
+                InboxKind.ALARM,
+                (InboxKind.ALARM, cluster.status.alarm_text),
+                cluster.status.alarm_text,
+                subtitle,
+            )
+        )
+    now = time.time_ns() // 1_000_000
+    for machine in cluster.machines:
+        seen = machine.last_seen_ms
+        if machine.online or machine.guest or not machine.active or seen is None:
+            continue
+        if now - seen > OFFLINE_NOTICE_DELAY_MS:
+            title = _("{name} has been offline for more than a week").format(name=machine.name)
+            key = (InboxKind.MACHINE, machine.machine, seen)
+            items.append(InboxItem(InboxKind.MACHINE, key, title, _("Computers"), seen, machine.machine))
+    try:
+        state = await backup_api.get_backup_state(session)
+    except NodeRequestError:  # The node runs another version, which the Computers page reports.
+        return items
+    if state.overdue:
+        title = (
+            _("The school needs a backup on another drive")
+            if state.last is None
+            else _("No recent backup has succeeded")
+        )
+        since = state.last.created_ms if state.last else 0
+        items.append(InboxItem(InboxKind.BACKUP, (InboxKind.BACKUP, since), title, _("Backups")))
+    return items
+
+
+def _announcement_items(session: Session, announcements: Sequence[AnnouncementRow]) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.ANNOUNCEMENT,
+            (InboxKind.ANNOUNCEMENT, row.announcement, row.revision),
+            _("Announcement: “{title}”").format(title=row.content.title),
+            row.course_title or session.school,
+            row.edited or row.timestamp,
+            row.announcement,
+            row.course,
+        )
+        for row in announcements
+        if row.new
+    ]
+
+
+async def _rejection_items(session: Session) -> list[InboxItem]:
+    """Return the user's rejected commands: those in the ledger, and those that only this outbox knows."""
+    items = [
+        InboxItem(
+            InboxKind.REJECTED,
+            (InboxKind.REJECTED, notice.row.rejection, notice.row.is_dismissed),
+            notice.heading,
+            notice.row.course_title or session.school,
+            notice.row.timestamp,
+            notice=notice,
+        )
+        for notice in await load_author_notices(session)
+    ]
+    return items + [
+        InboxItem(
+            InboxKind.REJECTED,
+            (InboxKind.REJECTED, item.key),
+            _("Rejected: {label}").format(label=item.label),
+            outcome_message(item.code) if item.code is not None else "",
+            item.queued_ms,
+        )
+        for item in await list_unrecorded_rejections(session)
+    ]
+
+
+async def _unsynced_items(session: Session) -> list[InboxItem]:
+    """Return an item if commands are slow to sync. Without a quorum, the status bar already says so."""
+    unsynced = [item for item in await session.outbox() if item.state in (ItemState.SAVED, ItemState.SENDING)]
+    cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
+    oldest = min((item.queued_ms for item in unsynced), default=cutoff)
+    if oldest >= cutoff or not (await session.status()).quorum:
+        return []
+    title = ngettext("{n} item is waiting to sync", "{n} items are waiting to sync", len(unsynced))
+    subtitle = _("Syncing will continue automatically. Leave this computer on.")
+    key = (InboxKind.UNSYNCED, len(unsynced))
+    return [InboxItem(InboxKind.UNSYNCED, key, title.format(n=len(unsynced)), subtitle, oldest)]

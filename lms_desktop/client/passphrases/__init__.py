@@ -1,0 +1,1 @@
+"""Changing and resetting passphrases, and the commands that ask for one again."""

@@ -1,0 +1,1 @@
+"""Finds a user's account, and starts their session."""

@@ -1,0 +1,1 @@
+"""Benchmarks of starting the app and signing in."""

@@ -1,0 +1,1 @@
+"""Benchmarks of the tutor's answers, checks and models."""

@@ -1,0 +1,1 @@
+"""The benchmark of the students' web page and its gateway."""

@@ -1,0 +1,87 @@
+"""Checkpoints detect a ledger that is older than, or forked from, one that the user has seen."""
+
+import asyncio
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+
+from lms_desktop.client.connection import checkpoint
+from lms_desktop.client.connection.checkpoint import CheckpointTracker, LedgerPosition, LedgerState
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.outcomes import Outcome
+from tests.support.machines.checkpoints import CLUSTER_ID, FakeNode, checkpoints_for
+
+
+def check_ledger(node: FakeNode, folder: Path) -> LedgerState:
+    return asyncio.run(checkpoints_for(node, folder).check())
+
+
+def test_highest_checkpoint_persists_across_sign_ins(tmp_path: Path) -> None:
+    assert check_ledger(FakeNode(5), tmp_path) is LedgerState.CURRENT
+    assert check_ledger(FakeNode(3), tmp_path) is LedgerState.BEHIND
+    assert checkpoints_for(FakeNode(3), tmp_path).highest_seen == LedgerPosition(1, 5, FakeNode(5).head(5)), (
+        "an older ledger is not recorded"
+    )
+    assert check_ledger(FakeNode(9), tmp_path) is LedgerState.CURRENT
+
+
+def test_forked_ledger_is_detected(tmp_path: Path) -> None:
+    check_ledger(FakeNode(5), tmp_path)
+    checkpoints = checkpoints_for(FakeNode(7, salt=1), tmp_path)
+    with pytest.raises(NodeRequestError, match="does not match your previous session"):
+        asyncio.run(checkpoints.ensure_current())
+
+
+def test_lagging_machine_gets_a_grace_period(tmp_path: Path) -> None:
+    check_ledger(FakeNode(5), tmp_path)
+    now = 0.0
+    behind = CheckpointTracker(cast(Any, FakeNode(3)), CLUSTER_ID, tmp_path, clock=lambda: now)
+    asyncio.run(behind.ensure_current())
+    assert "still syncing" in behind.warning()
+    now += checkpoint.CATCH_UP_GRACE_S + 1
+    with pytest.raises(NodeRequestError, match="still syncing"):
+        asyncio.run(behind.ensure_current())
+
+
+def test_node_restart_between_requests_is_not_reported_as_a_fork(tmp_path: Path) -> None:
+    check_ledger(FakeNode(5), tmp_path)
+    node = FakeNode(7)
+    node.is_ready = False
+    assert check_ledger(node, tmp_path) is LedgerState.BEHIND
+
+
+def test_later_epoch_wins_even_if_shorter(tmp_path: Path) -> None:
+    check_ledger(FakeNode(9), tmp_path)
+    assert check_ledger(FakeNode(4, epoch=2), tmp_path) is LedgerState.CURRENT
+    assert check_ledger(FakeNode(12), tmp_path) is LedgerState.BEHIND
+
+
+def test_rejected_checkpoint_applies_only_to_its_epoch(tmp_path: Path) -> None:
+    key = (1, bytes(16), 0, Checkpoint.KIND)
+    rejected = OutboxItem(*key, "", ItemState.REJECTED, 0, Outcome.HEAD_MISMATCH, 9, 0, (), (), None, ())
+
+    async def main() -> None:
+        node = FakeNode(9)
+        checkpoints = checkpoints_for(node, tmp_path)
+        await checkpoints.check()
+        assert await checkpoints.position_to_sign(0) == checkpoints.highest_seen
+        checkpoints.record_outcome(rejected)
+        assert await checkpoints.check() is LedgerState.DIVERGED
+        assert "does not match the school network" in checkpoints.warning()
+        node.epoch, node.length = 2, 4
+        assert await checkpoints.check() is LedgerState.CURRENT, "a new epoch has started"
+        assert not checkpoints.warning()
+        checkpoints.record_outcome(rejected)
+        assert checkpoints.state is LedgerState.CURRENT, "the checkpoint is from the previous epoch"
+
+    asyncio.run(main())
+
+
+def test_corrupt_checkpoint_file_is_ignored(tmp_path: Path) -> None:
+    check_ledger(FakeNode(5), tmp_path)
+    for file in (tmp_path / "seen").iterdir():
+        file.write_bytes(b"{")
+    assert check_ledger(FakeNode(3), tmp_path) is LedgerState.CURRENT

@@ -1,0 +1,1 @@
+"""A course's content and daily work."""

@@ -1,0 +1,1 @@
+"""Writes sample files, and reads the files that the app writes."""

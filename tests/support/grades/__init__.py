@@ -1,0 +1,1 @@
+"""Grades, terms, report cards and the end of a year."""

@@ -1,0 +1,1 @@
+"""Networks, disks and computers, and their faults."""

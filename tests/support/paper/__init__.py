@@ -1,0 +1,1 @@
+"""Tests on paper, from printing to returning them."""

@@ -1,0 +1,1 @@
+"""Accounts, staff, devices and recovery kits."""

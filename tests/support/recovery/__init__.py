@@ -1,0 +1,1 @@
+"""Backups, archives and schools that have lost data."""

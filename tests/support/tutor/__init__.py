@@ -1,0 +1,1 @@
+"""A model server and sample messages for the tutor."""

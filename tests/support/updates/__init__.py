@@ -1,0 +1,1 @@
+"""Imitates a later release."""
