@@ -20,6 +20,7 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.wire import MAX_ARRAY_ITEMS, encode
 from tests.client.fake_session import FakeSession
 from tests.school.world import ADMIN, Classroom, World
+from tests.support.async_tests import async_test
 
 
 def administrator(world: World) -> Any:
@@ -54,9 +55,10 @@ def test_large_snapshot_continues_in_larger_chunks(monkeypatch: pytest.MonkeyPat
     assert len(chunks[0]) < 14e9 / MAX_ARRAY_ITEMS < len(chunks[1]) < MAX_MESSAGE_BYTES
 
 
-def test_full_search_index_still_has_people_and_courses(monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_full_search_index_still_has_people_and_courses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "MAX_INDEX_ENTRIES", 0)
-    index = asyncio.run(search.build_index(administrator(Classroom().world)))
+    index = await search.build_index(administrator(Classroom().world))
     assert {item.entry.kind for item in index} == {search.SearchKind.COURSE, search.SearchKind.PERSON}
 
 
@@ -73,7 +75,8 @@ def test_audit_export_is_complete(tmp_path: Path, count: int) -> None:
     assert [int(line.split('"')[1]) for line in lines] == list(positions)
 
 
-def test_cancelled_audit_export_keeps_the_existing_file(tmp_path: Path) -> None:
+@async_test
+async def test_cancelled_audit_export_keeps_the_existing_file(tmp_path: Path) -> None:
     def cancel(_count: int) -> None:
         raise asyncio.CancelledError
 
@@ -82,5 +85,5 @@ def test_cancelled_audit_export_keeps_the_existing_file(tmp_path: Path) -> None:
     path.write_bytes(b"earlier")
     session = administrator(Classroom().world)
     with pytest.raises(asyncio.CancelledError):
-        asyncio.run(audit.export_csv(session, AuditFilter(), destination=path, on_progress=cancel))
+        await audit.export_csv(session, AuditFilter(), destination=path, on_progress=cancel)
     assert [file.read_bytes() for file in path.parent.iterdir()] == [b"earlier"]

@@ -1,6 +1,5 @@
 """A short campaign, and tests of the fault schedule."""
 
-import asyncio
 import sys
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from tests.campaign.schedule import (
     group_overlapping,
     plan_faults,
 )
+from tests.support.async_tests import async_test
 from tests.support.machines.network import can_use_namespaces
 
 FAULTS = 12
@@ -23,9 +23,10 @@ PACE = 0.4
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGSTOP")
-def test_no_write_is_lost_or_duplicated_under_faults(tmp_path: Path, seed: int) -> None:
+@async_test
+async def test_no_write_is_lost_or_duplicated_under_faults(tmp_path: Path, seed: int) -> None:
     campaign = Campaign(tmp_path, seed, FAULTS, 3, namespaces=can_use_namespaces(), pace=PACE, log=print)
-    outcome = asyncio.run(campaign.run())
+    outcome = await campaign.run()
     print(outcome)
     assert sum(outcome.faults.values()) == FAULTS
     assert outcome.acknowledged > FAULTS

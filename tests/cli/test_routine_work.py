@@ -39,6 +39,7 @@ from lms_desktop.system import filesystem
 from tests.e2e.conftest import classroom as classroom
 from tests.e2e.conftest import lab as lab
 from tests.e2e.lab import COURSE, Classroom
+from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.files.course_exports import canvas_course, pack
 from tests.support.grades.rollover import class_lists, reach_last_day
@@ -336,24 +337,22 @@ def test_the_import_history_admits_new_items_and_is_never_taken_for_empty(shell:
 @pytest.mark.parametrize(
     "history", [ImportHistory((7, 8)), RevealedQuestions("Revision", (7, 8))], ids=["imported", "revealed"]
 )
-def test_a_courses_history_survives_a_disaster_recovery_and_is_not_copied(
+@async_test
+async def test_a_courses_history_survives_a_disaster_recovery_and_is_not_copied(
     classroom: Classroom, history: RecordContent
 ) -> None:
-    async def scenario() -> None:
-        async with abandoned_history(classroom):
-            await save_record(classroom.instructor, history, course=classroom.course, slot=1)
-        staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
-        await eventually(lambda: lost_changes.count_lost_changes(staff))
-        lost = await lost_changes.load_lost_changes(staff)
-        assert await restorer.restore_changes(staff, lost.own) == {}
-        (restored,) = await load_records(staff, type(history), course=classroom.course)
-        assert restored.content == history
+    async with abandoned_history(classroom):
+        await save_record(classroom.instructor, history, course=classroom.course, slot=1)
+    staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
+    await eventually(lambda: lost_changes.count_lost_changes(staff))
+    lost = await lost_changes.load_lost_changes(staff)
+    assert await restorer.restore_changes(staff, lost.own) == {}
+    (restored,) = await load_records(staff, type(history), course=classroom.course)
+    assert restored.content == history
 
-        plan = await copy.preview_copy(staff, course=classroom.course, days=364)
-        copied, _failures = await copy.copy_course(staff, plan=plan, content=COURSE)
-        assert not await load_records(staff, type(history), course=copied)
-
-    asyncio.run(scenario())
+    plan = await copy.preview_copy(staff, course=classroom.course, days=364)
+    copied, _failures = await copy.copy_course(staff, plan=plan, content=COURSE)
+    assert not await load_records(staff, type(history), course=copied)
 
 
 def test_only_instructors_export_and_a_full_disk_keeps_the_old_file(

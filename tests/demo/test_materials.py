@@ -14,6 +14,7 @@ from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
+from tests.support.async_tests import async_test
 from tests.support.files.books import epub_book
 from tests.support.files.course_exports import moodle_course, pack
 
@@ -62,11 +63,12 @@ def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links and named pipes")
-def test_link_cycles_broken_links_and_pipes_are_skipped(tmp_path: Path) -> None:
+@async_test
+async def test_link_cycles_broken_links_and_pipes_are_skipped(tmp_path: Path) -> None:
     (tmp_path / "cycle").symlink_to(tmp_path)
     (tmp_path / "broken.txt").symlink_to("nowhere")
     os.mkfifo(tmp_path / "pipe.txt")
-    scan = asyncio.run(scan_folder(tmp_path))
+    scan = await scan_folder(tmp_path)
     assert not scan.materials
     assert "Links" in note_on(scan, "cycle")
     assert "cannot be read" in note_on(scan, "broken.txt")

@@ -68,6 +68,7 @@ from lms_desktop.school.tutor.tutor import list_author_exchanges
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.trust.keyring import normalise_passphrase
 from lms_desktop.trust.primitives import KdfParams, derive_key
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.views.school import open_session
 
@@ -144,47 +145,45 @@ def test_the_demo_node_refuses_to_serve_a_real_school(
     assert [path.name for path in tmp_path.iterdir()] == [file]
 
 
-def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool) -> None:
-    async def scenario() -> None:
-        seeding = asyncio.create_task(school.seed(lambda _stage: None))
-        await eventually(lambda: len(school.people) > len(CLASS), "the class")
-        assert [person.username for person in school.people[:1]] == ["ines"]
-        seeding.cancel()
-        await asyncio.wait({seeding})
-        assert seeding.cancelled()
-        assert asyncio.all_tasks() == {asyncio.current_task()}
-        cluster_ms = await school.nodes[0].link.call(GetClusterTime())
-        assert cluster_ms == pytest.approx(real_ms(), abs=MINUTE)
-
-    asyncio.run(scenario())
+@async_test
+async def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool) -> None:
+    seeding = asyncio.create_task(school.seed(lambda _stage: None))
+    await eventually(lambda: len(school.people) > len(CLASS), "the class")
+    assert [person.username for person in school.people[:1]] == ["ines"]
+    seeding.cancel()
+    await asyncio.wait({seeding})
+    assert seeding.cancelled()
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+    cluster_ms = await school.nodes[0].link.call(GetClusterTime())
+    assert cluster_ms == pytest.approx(real_ms(), abs=MINUTE)
 
 
 @pytest.mark.real_kdf
-def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(school: WeekSixSchool) -> None:
-    async def scenario() -> None:
-        await school.seed(lambda _stage: None)
-        omar = await open_session(school, "omar")
-        await check_instructor(omar)
-        await check_homework(omar)
-        await check_attendance_and_attention(omar)
-        await check_staff_messages(omar)
-        await check_plan_items(omar)
-        await check_paper_test(omar)
-        await check_reports(omar)
-        mia = await open_session(school, "mia")
-        await check_student(mia)
-        first_step = await find_open_assignment(mia)
-        work = await load_grading_list(omar, assignment=first_step.key)
-        assert work.rubric is not None, "the tour's second step grades this work with a rubric"
-        assert sum(row.needs_grading for row in work.rows) == 20
-        await check_administrator(await open_session(school, "ines"))
-        check_loopback_only()
-        first = school.nodes[0]
-        await school.kill(first)
-        await school.restart(first)
-        await find_leader(school.nodes)
-
-    asyncio.run(scenario())
+@async_test
+async def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(
+    school: WeekSixSchool,
+) -> None:
+    await school.seed(lambda _stage: None)
+    omar = await open_session(school, "omar")
+    await check_instructor(omar)
+    await check_homework(omar)
+    await check_attendance_and_attention(omar)
+    await check_staff_messages(omar)
+    await check_plan_items(omar)
+    await check_paper_test(omar)
+    await check_reports(omar)
+    mia = await open_session(school, "mia")
+    await check_student(mia)
+    first_step = await find_open_assignment(mia)
+    work = await load_grading_list(omar, assignment=first_step.key)
+    assert work.rubric is not None, "the tour's second step grades this work with a rubric"
+    assert sum(row.needs_grading for row in work.rows) == 20
+    await check_administrator(await open_session(school, "ines"))
+    check_loopback_only()
+    first = school.nodes[0]
+    await school.kill(first)
+    await school.restart(first)
+    await find_leader(school.nodes)
 
 
 @pytest.mark.slow

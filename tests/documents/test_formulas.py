@@ -12,6 +12,7 @@ from lms_desktop.documents.text.markup import read_markdown
 from lms_desktop.text.html_to_markdown import html_to_markdown
 from lms_desktop.text.markdown import content_to_html
 from lms_desktop.text.math_speech import speak_mathml, speak_tex
+from tests.support.async_tests import async_test
 
 ISOTOPE = "<mmultiscripts><mi>C</mi><mprescripts/><mn>6</mn><mn>14</mn></mmultiscripts>"
 
@@ -91,16 +92,18 @@ def test_a_long_arrow_has_no_gap() -> None:
         ("<mo>\uf0ae</mo>", "U+F0AE is not"),
     ],
 )
-def test_what_cannot_be_drawn_is_reported(source: str, named: str) -> None:
+@async_test
+async def test_what_cannot_be_drawn_is_reported(source: str, named: str) -> None:
     formula = formula_of(source)
-    assert asyncio.run(render_embed(formula)) is None
+    assert await render_embed(formula) is None
     (note,) = formula_notes(content_to_html(formula.mathml or formula.text))
     assert named in note
 
 
 @pytest.mark.parametrize("source", ["\\text{\u0378}", r"a\hspace{999em}b"])
-def test_missing_glyphs_and_oversized_formulas_give_no_picture(source: str) -> None:
-    assert asyncio.run(render_embed(formula_of(source))) is None
+@async_test
+async def test_missing_glyphs_and_oversized_formulas_give_no_picture(source: str) -> None:
+    assert await render_embed(formula_of(source)) is None
 
 
 def test_a_long_list_of_problems_ends_with_a_count() -> None:

@@ -15,6 +15,7 @@ from lms_desktop.documents.preview.messages import PreviewError
 from lms_desktop.text.prose import as_prose
 from lms_desktop.web.direction import with_directions
 from lms_desktop.web.screens.files import render_answer
+from tests.support.async_tests import async_test
 
 TEXT = "Rain is hevy.\n🌧🌧🌧\tClouds are hevy too.\nتتبخر المياه ثم تمطر"
 annotation = partial(Annotation, 1, 1, ("answer.txt",), "Omar")
@@ -87,12 +88,13 @@ def test_other_text_is_shown_as_lines(name: str, unit: str, count: int) -> None:
     assert as_prose(name, unit * count) is None
 
 
-def test_answer_with_pasted_control_characters_can_be_read_and_exported() -> None:
+@async_test
+async def test_answer_with_pasted_control_characters_can_be_read_and_exported() -> None:
     data = b"evapo\x02ration"
     content = decode_content("answer.txt", data)
     assert isinstance(content, PlainText)
     assert content.text == "evapo\ufffdration"
-    pdf = asyncio.run(export_annotated_pdf("answer.txt", data, []))
+    pdf = await export_annotated_pdf("answer.txt", data, [])
     assert "ration" in pypdfium2.PdfDocument(pdf)[0].get_textpage().get_text_bounded()
 
 

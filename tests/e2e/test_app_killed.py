@@ -13,12 +13,14 @@ from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 
-def test_grade_draft_survives_app_kill(classroom: Classroom, tmp_path: Path) -> None:
-    asyncio.run(_run(classroom, tmp_path))
+@async_test
+async def test_grade_draft_survives_app_kill(classroom: Classroom, tmp_path: Path) -> None:
+    await _run(classroom, tmp_path)
 
 
 async def _run(classroom: Classroom, folder: Path) -> None:

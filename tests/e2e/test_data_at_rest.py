@@ -23,6 +23,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.school.courses.announcements import Announcement
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.machines.disk_scan import find_secrets, samples
 from tests.support.polling import eventually
 
@@ -96,30 +97,26 @@ async def simulate_school_day(classroom: Classroom, student: Session, folder: Pa
     return secrets
 
 
-def test_disk_reveals_only_public_data_and_no_erased_names(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
-            disk = classroom.school.nodes[-1].folder
-            invitation = await people.add_person(classroom.admin, person=STUDENT)
-            student = await classroom.school.first_sign_in(classroom.school.nodes[-1], invitation)
-            await course.enrol(
-                classroom.instructor, course=classroom.course, students=(student.person.number,)
-            )
-            private = PRIVATE | await simulate_school_day(classroom, student, tmp_path)
-            student.sign_out()
+@async_test
+async def test_disk_reveals_only_public_data_and_no_erased_names(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
+        disk = classroom.school.nodes[-1].folder
+        invitation = await people.add_person(classroom.admin, person=STUDENT)
+        student = await classroom.school.first_sign_in(classroom.school.nodes[-1], invitation)
+        await course.enrol(classroom.instructor, course=classroom.course, students=(student.person.number,))
+        private = PRIVATE | await simulate_school_day(classroom, student, tmp_path)
+        student.sign_out()
 
-            async def reveals(folder: Path, needles: dict[str, bytes], *expected: str) -> bool:
-                return await asyncio.to_thread(find_secrets, folder, needles) == set(expected)
+        async def reveals(folder: Path, needles: dict[str, bytes], *expected: str) -> bool:
+            return await asyncio.to_thread(find_secrets, folder, needles) == set(expected)
 
-            await eventually(partial(reveals, disk, PUBLIC | NAMES, *PUBLIC, *NAMES))
-            assert await asyncio.to_thread(find_secrets, disk, private) == set()
+        await eventually(partial(reveals, disk, PUBLIC | NAMES, *PUBLIC, *NAMES))
+        assert await asyncio.to_thread(find_secrets, disk, private) == set()
 
-            number = student.person.number
-            content = await erasure.find_personal_content(classroom.admin, person=number)
-            await erasure.erase_names(
-                classroom.admin, person=number, entries=content.names, reason="They moved away"
-            )
-            await erasure.erase(classroom.admin, entries=content.own, reason="They moved away")
-            await eventually(partial(reveals, classroom.school.folder, NAMES))
-
-    asyncio.run(run())
+        number = student.person.number
+        content = await erasure.find_personal_content(classroom.admin, person=number)
+        await erasure.erase_names(
+            classroom.admin, person=number, entries=content.names, reason="They moved away"
+        )
+        await erasure.erase(classroom.admin, entries=content.own, reason="They moved away")
+        await eventually(partial(reveals, classroom.school.folder, NAMES))

@@ -12,6 +12,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import ValueAck
 from tests.e2e.lab import Classroom
 from tests.e2e.value_writers import writer
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
@@ -20,56 +21,52 @@ async def contents(session: Session) -> list[bytes]:
 
 
 @pytest.mark.slow
-def test_value_is_acknowledged_only_with_a_second_copy_and_outlives_its_computer(lab: Classroom) -> None:
-    async def run() -> None:
-        a, b, c = lab.school.nodes
-        (student,) = lab.students
-        a.kill()
-        b.kill()
-        value = await writer(student).sign(b"answer")
-        assert await put_value(student, value, wait_s=0.1) == ValueAck(1, durable=False)
-        c.kill()
-        await asyncio.gather(a.restart(), c.restart())
+@async_test
+async def test_value_is_acknowledged_only_with_a_second_copy_and_outlives_its_computer(
+    lab: Classroom,
+) -> None:
+    a, b, c = lab.school.nodes
+    (student,) = lab.students
+    a.kill()
+    b.kill()
+    value = await writer(student).sign(b"answer")
+    assert await put_value(student, value, wait_s=0.1) == ValueAck(1, durable=False)
+    c.kill()
+    await asyncio.gather(a.restart(), c.restart())
 
-        async def is_replicated_unasked() -> bool:
-            return any(value.raw in path.read_bytes() for path in a.data.glob("values-*"))
+    async def is_replicated_unasked() -> bool:
+        return any(value.raw in path.read_bytes() for path in a.data.glob("values-*"))
 
-        await eventually(is_replicated_unasked)
-        assert await put_value(student, value, wait_s=10) == ValueAck(2, durable=True)
-        c.kill()
-        assert await contents(lab.instructor) == [b"answer"]
-
-    asyncio.run(run())
-
-
-def test_reads_span_pages(classroom: Classroom) -> None:
-    async def run() -> None:
-        student = classroom.students[0]
-        written = [bytes([number]) * 700_000 for number in range(5)]
-        for content in written:
-            assert (await put_value(student, await writer(student, content[:1]).sign(content))).durable
-        assert sorted(await contents(classroom.instructor)) == written
-
-    asyncio.run(run())
+    await eventually(is_replicated_unasked)
+    assert await put_value(student, value, wait_s=10) == ValueAck(2, durable=True)
+    c.kill()
+    assert await contents(lab.instructor) == [b"answer"]
 
 
-def test_erasure_removes_values_from_disk_and_they_cannot_return(classroom: Classroom) -> None:
-    async def run() -> None:
-        student, other = classroom.students
-        value = await writer(student).sign(os.urandom(64))
+@async_test
+async def test_reads_span_pages(classroom: Classroom) -> None:
+    student = classroom.students[0]
+    written = [bytes([number]) * 700_000 for number in range(5)]
+    for content in written:
+        assert (await put_value(student, await writer(student, content[:1]).sign(content))).durable
+    assert sorted(await contents(classroom.instructor)) == written
+
+
+@async_test
+async def test_erasure_removes_values_from_disk_and_they_cannot_return(classroom: Classroom) -> None:
+    student, other = classroom.students
+    value = await writer(student).sign(os.urandom(64))
+    await put_value(student, value)
+    await put_value(other, await writer(other).sign(b"kept"))
+    person = student.person.number
+    content = await erasure.find_personal_content(classroom.admin, person=person)
+    await erasure.erase_names(classroom.admin, person=person, entries=content.names, reason="Asked")
+
+    async def is_erased() -> bool:
+        files = classroom.school.nodes[0].data.glob("values-*")
+        return not any(value.ciphertext in path.read_bytes() for path in files)
+
+    await eventually(is_erased)
+    with pytest.raises(NodeRequestError, match="erased"):
         await put_value(student, value)
-        await put_value(other, await writer(other).sign(b"kept"))
-        person = student.person.number
-        content = await erasure.find_personal_content(classroom.admin, person=person)
-        await erasure.erase_names(classroom.admin, person=person, entries=content.names, reason="Asked")
-
-        async def is_erased() -> bool:
-            files = classroom.school.nodes[0].data.glob("values-*")
-            return not any(value.ciphertext in path.read_bytes() for path in files)
-
-        await eventually(is_erased)
-        with pytest.raises(NodeRequestError, match="erased"):
-            await put_value(student, value)
-        assert await contents(classroom.instructor) == [b"kept"]
-
-    asyncio.run(run())
+    assert await contents(classroom.instructor) == [b"kept"]

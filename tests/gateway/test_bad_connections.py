@@ -63,22 +63,21 @@ async def assert_round_trip(phone: Session, assignment: int, path: Path) -> None
     assert await work.read(work.files[0]) == await asyncio.to_thread(path.read_bytes)
 
 
-def test_files_cross_connections_that_never_last_for_a_whole_chunk(
+@async_test
+async def test_files_cross_connections_that_never_last_for_a_whole_chunk(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
+    async with open_home(classroom) as home:
 
-            async def open_socket() -> BreakingSocket:
-                return BreakingSocket((await home.open_socket()).raw, 600_000)
+        async def open_socket() -> BreakingSocket:
+            return BreakingSocket((await home.open_socket()).raw, 600_000)
 
-            phone = await sign_in_through(home, classroom.students[0], open_socket)
-            await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 1_200_000))
-
-    asyncio.run(scenario())
+        phone = await sign_in_through(home, classroom.students[0], open_socket)
+        await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 1_200_000))
 
 
-def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
+@async_test
+async def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
     classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     take = PieceBuffer.take
@@ -88,14 +87,11 @@ def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
         take(buffer, digest)
         return b""
 
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone = await sign_in_through(home, classroom.students[0], home.open_socket)
-            monkeypatch.setattr(PieceBuffer, "take", lose_once)
-            await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 200_000))
-            assert PieceBuffer.take is take
-
-    asyncio.run(scenario())
+    async with open_home(classroom) as home:
+        phone = await sign_in_through(home, classroom.students[0], home.open_socket)
+        monkeypatch.setattr(PieceBuffer, "take", lose_once)
+        await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 200_000))
+        assert PieceBuffer.take is take
 
 
 @pytest.mark.parametrize(
@@ -124,28 +120,26 @@ class GatedSocket(NativeSocket):
         return message
 
 
-def test_a_call_outlasts_its_timeout_while_earlier_replies_arrive(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            sockets: list[GatedSocket] = []
+@async_test
+async def test_a_call_outlasts_its_timeout_while_earlier_replies_arrive(classroom: Classroom) -> None:
+    async with open_home(classroom) as home:
+        sockets: list[GatedSocket] = []
 
-            async def open_socket() -> GatedSocket:
-                sockets.append(GatedSocket((await home.open_socket()).raw))
-                return sockets[-1]
+        async def open_socket() -> GatedSocket:
+            sockets.append(GatedSocket((await home.open_socket()).raw))
+            return sockets[-1]
 
-            link = (await sign_in_through(home, classroom.students[0], open_socket)).link
-            gate = sockets[0].gate = asyncio.Semaphore(0)
-            calls = asyncio.gather(*(link.call(GetStatus(), timeout_s=2) for _call in range(30)))
-            while not calls.done():  # 3 s in all
-                await asyncio.sleep(0.1)
-                gate.release()
-            await calls
+        link = (await sign_in_through(home, classroom.students[0], open_socket)).link
+        gate = sockets[0].gate = asyncio.Semaphore(0)
+        calls = asyncio.gather(*(link.call(GetStatus(), timeout_s=2) for _call in range(30)))
+        while not calls.done():  # 3 s in all
+            await asyncio.sleep(0.1)
+            gate.release()
+        await calls
 
-            sockets[0].gate = asyncio.Semaphore(0)
-            with pytest.raises(NodeUnreachableError):
-                await link.call(GetStatus(), timeout_s=0.1)
-
-    asyncio.run(scenario())
+        sockets[0].gate = asyncio.Semaphore(0)
+        with pytest.raises(NodeUnreachableError):
+            await link.call(GetStatus(), timeout_s=0.1)
 
 
 @dataclass
@@ -158,22 +152,20 @@ class SlowSocket(NativeSocket):
         return message
 
 
-def test_a_long_reply_outlasts_its_timeout_while_it_arrives(classroom: Classroom) -> None:
+@async_test
+async def test_a_long_reply_outlasts_its_timeout_while_it_arrives(classroom: Classroom) -> None:
     student = classroom.students[0]
     text = "\N{TROPICAL FISH}" * 8_000
 
-    async def scenario() -> None:
-        for number in range(30):
-            content = Announcement(f"Day {number}", text)
-            await announcements.publish(classroom.instructor, course=classroom.course, content=content)
-        async with open_home(classroom) as home:
+    for number in range(30):
+        content = Announcement(f"Day {number}", text)
+        await announcements.publish(classroom.instructor, course=classroom.course, content=content)
+    async with open_home(classroom) as home:
 
-            async def open_socket() -> SlowSocket:
-                return SlowSocket((await home.open_socket()).raw)
+        async def open_socket() -> SlowSocket:
+            return SlowSocket((await home.open_socket()).raw)
 
-            link = (await sign_in_through(home, student, open_socket)).link
-            link.timeouts = replace(link.timeouts, call_s=5)  # The reply takes 7.5 s.
-            rows = await link.query(list_announcements, student.person.number, classroom.course)
-            assert [row.content.text for row in rows] == [text] * 30
-
-    asyncio.run(scenario())
+        link = (await sign_in_through(home, student, open_socket)).link
+        link.timeouts = replace(link.timeouts, call_s=5)  # The reply takes 7.5 s.
+        rows = await link.query(list_announcements, student.person.number, classroom.course)
+        assert [row.content.text for row in rows] == [text] * 30

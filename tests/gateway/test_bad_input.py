@@ -42,6 +42,7 @@ from tests.gateway.support import (
     sample_site,
     write_work,
 )
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
 from tests.support.people.devices import grant_device
 from tests.support.polling import eventually
@@ -75,141 +76,127 @@ async def wait_for_refusal(link: GatewayClient, refusal: Refusal) -> None:
     assert await refusal_of(link.call(local.GetStatus())) == refusal
 
 
-def test_only_a_paired_browser_with_a_fresh_proof_signs_in(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        student, admin = classroom.students[0], classroom.admin
-        async with open_home(classroom) as home:
+@async_test
+async def test_only_a_paired_browser_with_a_fresh_proof_signs_in(classroom: Classroom) -> None:
+    student, admin = classroom.students[0], classroom.admin
+    async with open_home(classroom) as home:
 
-            async def call(request: Request[ResponseT]) -> ResponseT:
-                async with open_connection(home.open_socket, WAIT_S) as (socket, _challenge):
-                    return await answer_challenge(socket, request, WAIT_S)
+        async def call(request: Request[ResponseT]) -> ResponseT:
+            async with open_connection(home.open_socket, WAIT_S) as (socket, _challenge):
+                return await answer_challenge(socket, request, WAIT_S)
 
-            code = (await offer_pairing(student, label="Phone")).url.partition("#pair=")[2]
-            device, other = await claim_pairing(code, student.cluster_id, call), DeviceKey.generate()
-            assert (await home.sign_in(device)).person == student.person
-            assert await refusal_of(claim_pairing(code, student.cluster_id, call)) == "pairing_expired"
-            assert await refusal_of(sign_in(home, device, nonce=bytes(32))) == Refusal.NOT_ALLOWED
-            assert (
-                await refusal_of(sign_in(home, device, origin="https://evil.example")) == Refusal.NOT_ALLOWED
-            )
-            assert await refusal_of(sign_in(home, device, other)) == Refusal.NOT_ALLOWED
-            (settings,) = await admin.query(get_access_settings)
-            await save_access_settings(admin, replace(settings, school_sign_in=True))
-            await grant_device(student, other, DeviceKind.SCHOOL_ACCOUNT, "Home folder")
-            assert await refusal_of(sign_in(home, other)) == Refusal.NOT_PAIRED
-
-    asyncio.run(scenario())
+        code = (await offer_pairing(student, label="Phone")).url.partition("#pair=")[2]
+        device, other = await claim_pairing(code, student.cluster_id, call), DeviceKey.generate()
+        assert (await home.sign_in(device)).person == student.person
+        assert await refusal_of(claim_pairing(code, student.cluster_id, call)) == "pairing_expired"
+        assert await refusal_of(sign_in(home, device, nonce=bytes(32))) == Refusal.NOT_ALLOWED
+        assert await refusal_of(sign_in(home, device, origin="https://evil.example")) == Refusal.NOT_ALLOWED
+        assert await refusal_of(sign_in(home, device, other)) == Refusal.NOT_ALLOWED
+        (settings,) = await admin.query(get_access_settings)
+        await save_access_settings(admin, replace(settings, school_sign_in=True))
+        await grant_device(student, other, DeviceKind.SCHOOL_ACCOUNT, "Home folder")
+        assert await refusal_of(sign_in(home, other)) == Refusal.NOT_PAIRED
 
 
-def test_a_browser_signs_in_before_the_gateway_is_told_of_its_grant(
+@async_test
+async def test_a_browser_signs_in_before_the_gateway_is_told_of_its_grant(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario() -> None:
-        student = classroom.students[0]
-        async with open_home(classroom) as home:
+    student = classroom.students[0]
+    async with open_home(classroom) as home:
 
-            async def call(request: Request[ResponseT]) -> ResponseT:
-                async with open_connection(home.open_socket, WAIT_S) as (socket, _challenge):
-                    return await answer_challenge(socket, request, WAIT_S)
+        async def call(request: Request[ResponseT]) -> ResponseT:
+            async with open_connection(home.open_socket, WAIT_S) as (socket, _challenge):
+                return await answer_challenge(socket, request, WAIT_S)
 
-            await home.pair(student)
-            monkeypatch.setattr(Hub, "_on_event", lambda _hub, _event: None)
-            code = (await offer_pairing(student, label="Tablet")).url.partition("#pair=")[2]
-            device = await claim_pairing(code, student.cluster_id, call)
-            assert (await home.sign_in(device)).person == student.person
-
-    asyncio.run(scenario())
+        await home.pair(student)
+        monkeypatch.setattr(Hub, "_on_event", lambda _hub, _event: None)
+        code = (await offer_pairing(student, label="Tablet")).url.partition("#pair=")[2]
+        device = await claim_pairing(code, student.cluster_id, call)
+        assert (await home.sign_in(device)).person == student.person
 
 
-def test_revoking_a_device_or_turning_access_off_ends_open_connections(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            await home.pair(classroom.students[0], stolen := DeviceKey.generate())
-            kept = await home.pair(classroom.students[0])
-            await revoke_device(classroom.admin, stolen.public)
-            await wait_for_refusal(home.links[0], Refusal.NOT_PAIRED)
-            assert await course.list_courses(kept)
+@async_test
+async def test_revoking_a_device_or_turning_access_off_ends_open_connections(classroom: Classroom) -> None:
+    async with open_home(classroom) as home:
+        await home.pair(classroom.students[0], stolen := DeviceKey.generate())
+        kept = await home.pair(classroom.students[0])
+        await revoke_device(classroom.admin, stolen.public)
+        await wait_for_refusal(home.links[0], Refusal.NOT_PAIRED)
+        assert await course.list_courses(kept)
 
-            (settings,) = await classroom.admin.query(get_access_settings)
-            await save_access_settings(classroom.admin, replace(settings, gateway_enabled=False))
-            await wait_for_refusal(home.links[1], Refusal.DISABLED)
-            assert (await home.http.get(home.url)).status == 503
-
-    asyncio.run(scenario())
+        (settings,) = await classroom.admin.query(get_access_settings)
+        await save_access_settings(classroom.admin, replace(settings, gateway_enabled=False))
+        await wait_for_refusal(home.links[1], Refusal.DISABLED)
+        assert (await home.http.get(home.url)).status == 503
 
 
-def test_a_student_is_refused_from_the_start_of_their_sitting_until_it_is_over(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, student = classroom.instructor, classroom.students[0]
-        async with open_home(classroom) as home:
-            phone, classmate = [await home.pair(each) for each in classroom.students]
-            link = home.links[0]
+@async_test
+async def test_a_student_is_refused_from_the_start_of_their_sitting_until_it_is_over(
+    classroom: Classroom,
+) -> None:
+    staff, student = classroom.instructor, classroom.students[0]
+    async with open_home(classroom) as home:
+        phone, classmate = [await home.pair(each) for each in classroom.students]
+        link = home.links[0]
 
-            async def is_admitted() -> bool:
-                return await refusal_of(phone.status()) is None
+        async def is_admitted() -> bool:
+            return await refusal_of(phone.status()) is None
 
-            quiz = await open_exam(staff, classroom.course, [student])
-            await wait_for_refusal(link, Refusal.EXAM)
-            assert await course.list_courses(classmate)
-            assert await staff.query(list_examinees, await staff.now_ms() + DAY // 2) == []  # absent
-            await end_sitting(staff, quiz, [student.person.number])
-            await eventually(is_admitted)
+        quiz = await open_exam(staff, classroom.course, [student])
+        await wait_for_refusal(link, Refusal.EXAM)
+        assert await course.list_courses(classmate)
+        assert await staff.query(list_examinees, await staff.now_ms() + DAY // 2) == []  # absent
+        await end_sitting(staff, quiz, [student.person.number])
+        await eventually(is_admitted)
 
-            await start_sitting(staff, quiz, [student.person.number])
-            attempt = await start_attempt(student, quiz.assignment)
-            await wait_for_refusal(link, Refusal.EXAM)
-            await attempt.submit()
-            await eventually(is_admitted)
-
-    asyncio.run(scenario())
-
-
-def test_events_and_long_results_reach_only_their_student(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone, other = [await home.pair(each) for each in classroom.students]
-            events: list[Event] = []
-            phone.subscribe(events.append)
-            await submit_file(other, classroom.assignment, write_work(tmp_path, "work"))
-            await phone.send(AssignmentSeen(classroom.assignment), label="")
-            await eventually(lambda: {local.Changed, local.ItemChanged} <= set(map(type, events)))
-            assert {e.item.author for e in events if isinstance(e, local.ItemChanged)} == {
-                phone.person.number
-            }
-            assert not any(event.scopes for event in events if isinstance(event, local.Changed))
-
-            page = Material("Long", text="é" * 30_000)
-            for _copy in range(40):
-                await add_material(classroom.instructor, course=classroom.course, content=page)
-            arguments = classroom.course, phone.person.number
-            first = await phone.link.call(local.RunQuery("list_materials", Raw(encode(arguments))))
-            assert first.cursor is not None
-            assert await other.link.call(local.FetchRows(first.cursor)) is None
-            assert len(await phone.query(list_materials, *arguments)) == 40
-
-    asyncio.run(scenario())
+        await start_sitting(staff, quiz, [student.person.number])
+        attempt = await start_attempt(student, quiz.assignment)
+        await wait_for_refusal(link, Refusal.EXAM)
+        await attempt.submit()
+        await eventually(is_admitted)
 
 
-def test_quotas_are_per_student_and_read_marks_cannot_block_work(
+@async_test
+async def test_events_and_long_results_reach_only_their_student(classroom: Classroom, tmp_path: Path) -> None:
+    async with open_home(classroom) as home:
+        phone, other = [await home.pair(each) for each in classroom.students]
+        events: list[Event] = []
+        phone.subscribe(events.append)
+        await submit_file(other, classroom.assignment, write_work(tmp_path, "work"))
+        await phone.send(AssignmentSeen(classroom.assignment), label="")
+        await eventually(lambda: {local.Changed, local.ItemChanged} <= set(map(type, events)))
+        assert {e.item.author for e in events if isinstance(e, local.ItemChanged)} == {phone.person.number}
+        assert not any(event.scopes for event in events if isinstance(event, local.Changed))
+
+        page = Material("Long", text="é" * 30_000)
+        for _copy in range(40):
+            await add_material(classroom.instructor, course=classroom.course, content=page)
+        arguments = classroom.course, phone.person.number
+        first = await phone.link.call(local.RunQuery("list_materials", Raw(encode(arguments))))
+        assert first.cursor is not None
+        assert await other.link.call(local.FetchRows(first.cursor)) is None
+        assert len(await phone.query(list_materials, *arguments)) == 40
+
+
+@async_test
+async def test_quotas_are_per_student_and_read_marks_cannot_block_work(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        limits = GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S), commands=Rate(1, DAY_S))
-        path, seen = write_work(tmp_path, "photo", 1_000_000), AssignmentSeen(classroom.assignment)
-        async with open_home(classroom, limits) as home:
-            phone, tablet, other = [await home.pair(classroom.students[index]) for index in (0, 0, 1)]
-            await phone.send(seen, label="")
-            assert await refusal_of(tablet.send(seen, label="")) == Refusal.QUOTA
-            await submit_file(phone, classroom.assignment, path)
-            path = write_work(tmp_path, "another", 1_000_000)
-            assert await refusal_of(submit_file(tablet, classroom.assignment, path)) == Refusal.QUOTA
-            await submit_file(other, classroom.assignment, path)
-        async with open_home(classroom, GatewayLimits(backlog=0)) as home:
-            phone = await home.pair(classroom.students[0])
-            assert await refusal_of(phone.send(seen, label="")) == Refusal.BUSY
-            await submit_file(phone, classroom.assignment, path)
-
-    asyncio.run(scenario())
+    limits = GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S), commands=Rate(1, DAY_S))
+    path, seen = write_work(tmp_path, "photo", 1_000_000), AssignmentSeen(classroom.assignment)
+    async with open_home(classroom, limits) as home:
+        phone, tablet, other = [await home.pair(classroom.students[index]) for index in (0, 0, 1)]
+        await phone.send(seen, label="")
+        assert await refusal_of(tablet.send(seen, label="")) == Refusal.QUOTA
+        await submit_file(phone, classroom.assignment, path)
+        path = write_work(tmp_path, "another", 1_000_000)
+        assert await refusal_of(submit_file(tablet, classroom.assignment, path)) == Refusal.QUOTA
+        await submit_file(other, classroom.assignment, path)
+    async with open_home(classroom, GatewayLimits(backlog=0)) as home:
+        phone = await home.pair(classroom.students[0])
+        assert await refusal_of(phone.send(seen, label="")) == Refusal.BUSY
+        await submit_file(phone, classroom.assignment, path)
 
 
 def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
@@ -266,49 +253,43 @@ def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
     assert "ERROR" not in gateway.log.read_text("utf-8")
 
 
-def test_malformed_and_oversized_messages_close_only_their_connection(
+@async_test
+async def test_malformed_and_oversized_messages_close_only_their_connection(
     classroom: Classroom, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0], device := DeviceKey.generate())
-            oversized = encode_call(2, local.PutChunk(bytes(32), bytes(MAX_FRAME_BYTES)))
-            for message in (b"", b"\xc1", b"\x92\x00\x90", oversized, "text"):
-                for socket in (await home.open_socket(), await sign_in(home, device)):
-                    with contextlib.suppress(ConnectionError):
-                        await (
-                            socket.raw.send_str(message) if isinstance(message, str) else socket.send(message)
-                        )
-                    await wait_until_closed(socket)
-            assert await course.list_courses(phone)
-        async with open_home(classroom, GatewayLimits(handshake_s=0.05)) as home:
-            await wait_until_closed(await home.open_socket())
-
-    asyncio.run(scenario())
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0], device := DeviceKey.generate())
+        oversized = encode_call(2, local.PutChunk(bytes(32), bytes(MAX_FRAME_BYTES)))
+        for message in (b"", b"\xc1", b"\x92\x00\x90", oversized, "text"):
+            for socket in (await home.open_socket(), await sign_in(home, device)):
+                with contextlib.suppress(ConnectionError):
+                    await (socket.raw.send_str(message) if isinstance(message, str) else socket.send(message))
+                await wait_until_closed(socket)
+        assert await course.list_courses(phone)
+    async with open_home(classroom, GatewayLimits(handshake_s=0.05)) as home:
+        await wait_until_closed(await home.open_socket())
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
 
 
-def test_a_students_messages_share_a_memory_limit(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        student, page = classroom.students[0], Material("Long", text="a" * 30_000)
-        arguments = Raw(encode((classroom.course, student.person.number)))
-        listing = encode_call(2, local.RunQuery("list_materials", arguments))
-        async with open_home(classroom, GatewayLimits(buffered_bytes=50_000)) as home:
-            phone = await home.pair(student, device := DeviceKey.generate())
-            await add_material(classroom.instructor, course=classroom.course, content=page)
+@async_test
+async def test_a_students_messages_share_a_memory_limit(classroom: Classroom) -> None:
+    student, page = classroom.students[0], Material("Long", text="a" * 30_000)
+    arguments = Raw(encode((classroom.course, student.person.number)))
+    listing = encode_call(2, local.RunQuery("list_materials", arguments))
+    async with open_home(classroom, GatewayLimits(buffered_bytes=50_000)) as home:
+        phone = await home.pair(student, device := DeviceKey.generate())
+        await add_material(classroom.instructor, course=classroom.course, content=page)
+        socket = await sign_in(home, device)
+        for _call in range(3):
+            await socket.send(listing)
+            assert len(await socket.receive()) > 30_000
+        await add_material(classroom.instructor, course=classroom.course, content=page)
+        for message in (listing, encode_call(2, local.PutChunk(bytes(32), bytes(60_000)))):
             socket = await sign_in(home, device)
-            for _call in range(3):
-                await socket.send(listing)
-                assert len(await socket.receive()) > 30_000
-            await add_material(classroom.instructor, course=classroom.course, content=page)
-            for message in (listing, encode_call(2, local.PutChunk(bytes(32), bytes(60_000)))):
-                socket = await sign_in(home, device)
-                await socket.send(message)
-                with pytest.raises(ConnectionError):
-                    await socket.receive()
-            assert await course.list_courses(phone)
-
-    asyncio.run(scenario())
+            await socket.send(message)
+            with pytest.raises(ConnectionError):
+                await socket.receive()
+        assert await course.list_courses(phone)
 
 
 def test_a_stranger_cannot_write_to_the_log(classroom: Classroom, tmp_path: Path) -> None:
@@ -322,32 +303,28 @@ def test_a_stranger_cannot_write_to_the_log(classroom: Classroom, tmp_path: Path
     assert "aiohttp" not in gateway.log.read_text("utf-8")
 
 
-def test_a_flood_evicts_itself_and_causes_no_election(lab: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        limits = GatewayLimits(handshakes=20, http_requests=Rate(200, DAY_S), connections_per_student=6)
-        async with open_home(lab, limits) as home:
-            await home.pair(lab.students[0], device := DeviceKey.generate())
-            await home.links[0].close()
-            term = (await lab.admin.status()).term
-            patient = await home.open_socket()
-            strangers = [await home.open_socket(f"2001:db8::{index}") for index in range(200)]
-            with pytest.raises(ConnectionError):
-                await home.open_socket("192.0.2.9, 2001:db8::ffff")
-            await asyncio.gather(*map(wait_until_closed, strangers[:180]))
-            await patient.receive()
-            assert (
-                await refusal_of(answer_challenge(patient, local.GetStatus(), WAIT_S)) == Refusal.NOT_ALLOWED
-            )
+@async_test
+async def test_a_flood_evicts_itself_and_causes_no_election(lab: Classroom, tmp_path: Path) -> None:
+    limits = GatewayLimits(handshakes=20, http_requests=Rate(200, DAY_S), connections_per_student=6)
+    async with open_home(lab, limits) as home:
+        await home.pair(lab.students[0], device := DeviceKey.generate())
+        await home.links[0].close()
+        term = (await lab.admin.status()).term
+        patient = await home.open_socket()
+        strangers = [await home.open_socket(f"2001:db8::{index}") for index in range(200)]
+        with pytest.raises(ConnectionError):
+            await home.open_socket("192.0.2.9, 2001:db8::ffff")
+        await asyncio.gather(*map(wait_until_closed, strangers[:180]))
+        await patient.receive()
+        assert await refusal_of(answer_challenge(patient, local.GetStatus(), WAIT_S)) == Refusal.NOT_ALLOWED
 
-            sockets = [await sign_in(home, device) for _socket in range(7)]
-            await wait_until_closed(sockets[0])
-            phone = await home.sign_in(device)
-            path = write_work(tmp_path, "work")
-            await submit_file(phone, await new_assignment(lab), path)  # opens its second connection
-            for number in range(2, 5_000):  # and never reads a reply
-                await sockets[-1].send(encode_call(number, local.GetStatus()))
-            item = await submit_file(phone, lab.assignment, path)
-            await assert_submitted_once(lab, phone, lab.assignment, item, path)
-            assert (await lab.admin.status()).term == term
-
-    asyncio.run(scenario())
+        sockets = [await sign_in(home, device) for _socket in range(7)]
+        await wait_until_closed(sockets[0])
+        phone = await home.sign_in(device)
+        path = write_work(tmp_path, "work")
+        await submit_file(phone, await new_assignment(lab), path)  # opens its second connection
+        for number in range(2, 5_000):  # and never reads a reply
+            await sockets[-1].send(encode_call(number, local.GetStatus()))
+        item = await submit_file(phone, lab.assignment, path)
+        await assert_submitted_once(lab, phone, lab.assignment, item, path)
+        assert (await lab.admin.status()).term == term

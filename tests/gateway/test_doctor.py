@@ -20,6 +20,7 @@ from lms_desktop.gateway.server import HEADERS
 from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
 
 GATEWAY = "http://127.0.0.1:9"
 
@@ -67,11 +68,9 @@ def test_the_page_address_and_its_certificate_are_checked(
     asyncio.run(scenario())
 
 
-def test_a_page_that_is_for_another_gateway_or_is_down_is_reported() -> None:
-    async def scenario() -> None:
-        async with RawTestServer(exported_page) as server:
-            url = f"http://127.0.0.1:{server.port}"
-            assert "does not serve" in (await probe_page(url, "https://other.example")).what
-        assert "cannot be reached" in (await probe_page(url, GATEWAY)).what
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_page_that_is_for_another_gateway_or_is_down_is_reported() -> None:
+    async with RawTestServer(exported_page) as server:
+        url = f"http://127.0.0.1:{server.port}"
+        assert "does not serve" in (await probe_page(url, "https://other.example")).what
+    assert "cannot be reached" in (await probe_page(url, GATEWAY)).what

@@ -91,6 +91,7 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.courses.discussions import add_topic, topic_content
 from tests.support.files.images import png
@@ -135,39 +136,37 @@ async def add_secret_work(room: Classroom, *paths: Path, course_id: int = 0) -> 
     return sent.record_id
 
 
-def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        student, staff = classroom.students[0], classroom.instructor
-        notes, work, marked = (write_work(tmp_path, name) for name in ("notes", "work", "marked"))
-        image = await images.store_image(staff, classroom.course, png())
-        content = Material("Notes", text=f"![A reef]({image})")
-        material = await add_material(staff, course=classroom.course, content=content, paths=[notes])
-        await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Friday"))
-        async with open_home(classroom) as home:
-            phone = await home.pair(student)
-            files = await course.open_material(phone, material=material.record_id)
-            assert await read_single_file(files) == notes.read_bytes()
-            assert await images.read_image(phone, image) == png()
-            (announcement,) = await announcements.list_own_announcements(phone)
-            await announcements.mark_seen(phone, announcement)
-            await submit_file(phone, classroom.assignment, work)
-            await grade(classroom, student, marked, release=True)
+@async_test
+async def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tmp_path: Path) -> None:
+    student, staff = classroom.students[0], classroom.instructor
+    notes, work, marked = (write_work(tmp_path, name) for name in ("notes", "work", "marked"))
+    image = await images.store_image(staff, classroom.course, png())
+    content = Material("Notes", text=f"![A reef]({image})")
+    material = await add_material(staff, course=classroom.course, content=content, paths=[notes])
+    await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Friday"))
+    async with open_home(classroom) as home:
+        phone = await home.pair(student)
+        files = await course.open_material(phone, material=material.record_id)
+        assert await read_single_file(files) == notes.read_bytes()
+        assert await images.read_image(phone, image) == png()
+        (announcement,) = await announcements.list_own_announcements(phone)
+        await announcements.mark_seen(phone, announcement)
+        await submit_file(phone, classroom.assignment, work)
+        await grade(classroom, student, marked, release=True)
 
-            released = (await load_assignment_details(phone, assignment=classroom.assignment)).grade
-            assert released is not None
-            assert released.content.returned is not None
-            files = await returned_files.open_returned_files(phone, released.content.returned)
-            assert await read_single_file(files) == marked.read_bytes()
-            assert await load_own_grades(phone) == await load_own_grades(student)
-            row = await course.get_course(phone, classroom.course)
-            plan = await load_published_plan(student, row)
-            # The gateway hides log indexes, which would show when a draft section was edited.
-            items = tuple(item._replace(row=replace(item.row, position=0)) for item in plan.items)
-            assert await load_published_plan(phone, row) == dataclasses.replace(plan, items=items)
-            books = [await load_gradebook(session, course=classroom.course) for session in (phone, student)]
-            assert books[0].lines == books[1].lines
-
-    asyncio.run(scenario())
+        released = (await load_assignment_details(phone, assignment=classroom.assignment)).grade
+        assert released is not None
+        assert released.content.returned is not None
+        files = await returned_files.open_returned_files(phone, released.content.returned)
+        assert await read_single_file(files) == marked.read_bytes()
+        assert await load_own_grades(phone) == await load_own_grades(student)
+        row = await course.get_course(phone, classroom.course)
+        plan = await load_published_plan(student, row)
+        # The gateway hides log indexes, which would show when a draft section was edited.
+        items = tuple(item._replace(row=replace(item.row, position=0)) for item in plan.items)
+        assert await load_published_plan(phone, row) == dataclasses.replace(plan, items=items)
+        books = [await load_gradebook(session, course=classroom.course) for session in (phone, student)]
+        assert books[0].lines == books[1].lines
 
 
 async def plant_posts(room: Classroom, other_course: int) -> tuple[list[int], dict[str, bytes]]:
@@ -389,109 +388,101 @@ def command(signer: Session, author: Session, kind: int, body: bytes = b"\x90", 
     return envelope.sign(signer.cluster_id, signer.keys.signing).raw
 
 
-def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
+@async_test
+async def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        student, classmate = classroom.students
-        ids, keys, secrets = await plant_secrets(classroom, tmp_path)
-        people = [classmate.person.number, student.person.number, classroom.instructor.person.number, 0]
-        known: dict[str, list[Any]] = {
-            "ids": [0, classroom.course, classroom.assignment, *people[:2], *ids],
-            "keys": keys,
-            "course": [classroom.course, ids[0], 0],
-            "students": [people[:1], people[1:2], people[:2]],
-            "record_type": list(RECORD_TYPES),
-            "accommodations": [(), [(ids[1], student.person.number, None, False, None)]],
-            "history": [False],
-            "only": list(PostFilter),
-            "text": [0],  # malformed, so that no tutor is started
-            **dict.fromkeys(("person", "student", "reader", "author"), people),
-            **{name: [0] for name in ("now", "before", "seq", "page", "containing")},
-        }
-        calls = dict(every_request(known))
-        calls["GetTutorState"] = [local.GetTutorState(ids[0])]
-        for request_type in (local.FetchManifest, local.FetchChunk):
-            calls[request_type.__name__] = [request_type(key) for key in keys]
-        calls["ListOutbox"] += [local.ListOutbox(None)]
-        writes = [
-            local.Submit(command(signer, author, kind), None, "")
-            for kind in COMMAND_SPECS
-            for signer, author in ((classmate, classmate), (student, classmate), (student, student))
-            if author is classmate or kind not in COMMANDS
-        ]
-        limits = GatewayLimits(calls=UNLIMITED, query_ms=UNLIMITED)
-        async with open_home(classroom, limits) as home:
-            phone = await home.pair(student)
-            for request in (*(requests[0] for requests in calls.values()), *writes):
-                stranger = await home.open_socket()
+    student, classmate = classroom.students
+    ids, keys, secrets = await plant_secrets(classroom, tmp_path)
+    people = [classmate.person.number, student.person.number, classroom.instructor.person.number, 0]
+    known: dict[str, list[Any]] = {
+        "ids": [0, classroom.course, classroom.assignment, *people[:2], *ids],
+        "keys": keys,
+        "course": [classroom.course, ids[0], 0],
+        "students": [people[:1], people[1:2], people[:2]],
+        "record_type": list(RECORD_TYPES),
+        "accommodations": [(), [(ids[1], student.person.number, None, False, None)]],
+        "history": [False],
+        "only": list(PostFilter),
+        "text": [0],  # malformed, so that no tutor is started
+        **dict.fromkeys(("person", "student", "reader", "author"), people),
+        **{name: [0] for name in ("now", "before", "seq", "page", "containing")},
+    }
+    calls = dict(every_request(known))
+    calls["GetTutorState"] = [local.GetTutorState(ids[0])]
+    for request_type in (local.FetchManifest, local.FetchChunk):
+        calls[request_type.__name__] = [request_type(key) for key in keys]
+    calls["ListOutbox"] += [local.ListOutbox(None)]
+    writes = [
+        local.Submit(command(signer, author, kind), None, "")
+        for kind in COMMAND_SPECS
+        for signer, author in ((classmate, classmate), (student, classmate), (student, student))
+        if author is classmate or kind not in COMMANDS
+    ]
+    limits = GatewayLimits(calls=UNLIMITED, query_ms=UNLIMITED)
+    async with open_home(classroom, limits) as home:
+        phone = await home.pair(student)
+        for request in (*(requests[0] for requests in calls.values()), *writes):
+            stranger = await home.open_socket()
+            await stranger.receive()
+            await stranger.send(encode_call(1, request))
+            assert decode(Reply, await stranger.receive()).error is not None, request
+            with pytest.raises(ConnectionError):
                 await stranger.receive()
-                await stranger.send(encode_call(1, request))
-                assert decode(Reply, await stranger.receive()).error is not None, request
-                with pytest.raises(ConnectionError):
-                    await stranger.receive()
 
-            for request in writes:
-                assert await refusal_of(phone.link.call(request)) == Refusal.NOT_ALLOWED
-            answered = set()
-            for name, requests in calls.items():
-                for request in requests:
-                    with contextlib.suppress(NodeRequestError):
-                        response = encode(await phone.link.call(request))
-                        answered.add(name)
-                        assert not [what for what, secret in secrets.items() if secret in response], name
-                        assert getattr(request, "author", None) in (None, people[1]), name
-        assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
-        assert answered - QUERIES.keys() <= {
-            *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
-            *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
-            "GetChunkProgress",  # answered by the device itself
-        }
-
-    asyncio.run(scenario())
+        for request in writes:
+            assert await refusal_of(phone.link.call(request)) == Refusal.NOT_ALLOWED
+        answered = set()
+        for name, requests in calls.items():
+            for request in requests:
+                with contextlib.suppress(NodeRequestError):
+                    response = encode(await phone.link.call(request))
+                    answered.add(name)
+                    assert not [what for what, secret in secrets.items() if secret in response], name
+                    assert getattr(request, "author", None) in (None, people[1]), name
+    assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
+    assert answered - QUERIES.keys() <= {
+        *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
+        *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
+        "GetChunkProgress",  # answered by the device itself
+    }
 
 
-def test_the_only_record_that_is_written_at_home_is_a_regrade_request(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        student = classroom.students[0].person.number
-        quiz = await return_quiz(classroom.instructor, classroom.course, student)
-        scope: dict[str, Any] = {"course": quiz.course, "assignment": quiz.assignment, "student": student}
-        request = RegradeRequest(None, "", "Why?")
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0])
-            assert (
-                await refusal_of(save_record(phone, request, **scope, linked_blobs={quiz.manifest: 1}))
-                == Refusal.NOT_ALLOWED
-            )
-            checkpoint = await prepare_save(
-                phone, AttemptCheckpoint(b""), RecordAddress(**scope, slot=0), None, release=False
-            )
-            assert await refusal_of(phone.send(checkpoint, label="")) == Refusal.NOT_ALLOWED
-            assert not (await save_record(phone, request, **scope)).is_pending
-
-    asyncio.run(scenario())
+@async_test
+async def test_the_only_record_that_is_written_at_home_is_a_regrade_request(classroom: Classroom) -> None:
+    student = classroom.students[0].person.number
+    quiz = await return_quiz(classroom.instructor, classroom.course, student)
+    scope: dict[str, Any] = {"course": quiz.course, "assignment": quiz.assignment, "student": student}
+    request = RegradeRequest(None, "", "Why?")
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0])
+        assert (
+            await refusal_of(save_record(phone, request, **scope, linked_blobs={quiz.manifest: 1}))
+            == Refusal.NOT_ALLOWED
+        )
+        checkpoint = await prepare_save(
+            phone, AttemptCheckpoint(b""), RecordAddress(**scope, slot=0), None, release=False
+        )
+        assert await refusal_of(phone.send(checkpoint, label="")) == Refusal.NOT_ALLOWED
+        assert not (await save_record(phone, request, **scope)).is_pending
 
 
-def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        chosen, other = classroom.students
-        assignment = await add_secret_work(classroom, brief := write_work(tmp_path, "brief"))
-        await assign_to(classroom.instructor, assignment=assignment, students=[chosen.person.number])
-        async with open_home(classroom) as home:
-            phone, cheat = await home.pair(chosen), await home.pair(other)
-            files = await course.open_assignment(phone, assignment=assignment)
-            assert await read_single_file(files) == brief.read_bytes()
-            await submit_file(phone, assignment, brief)
+@async_test
+async def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_path: Path) -> None:
+    chosen, other = classroom.students
+    assignment = await add_secret_work(classroom, brief := write_work(tmp_path, "brief"))
+    await assign_to(classroom.instructor, assignment=assignment, students=[chosen.person.number])
+    async with open_home(classroom) as home:
+        phone, cheat = await home.pair(chosen), await home.pair(other)
+        files = await course.open_assignment(phone, assignment=assignment)
+        assert await read_single_file(files) == brief.read_bytes()
+        await submit_file(phone, assignment, brief)
 
-            overrides = (await load_overrides(classroom.instructor)).history
-            await cheat.link.call(
-                PresentPermits(tuple((o.row.override, 0, o.content.secret) for o in overrides))
-            )
-            assert await cheat.query(get_assignment, assignment) == []
-            own = await submit_file(cheat, classroom.assignment, brief)
-            assert await refusal_of(resubmit(cheat, own, assignment=assignment)) == Refusal.NOT_ALLOWED
-
-    asyncio.run(scenario())
+        overrides = (await load_overrides(classroom.instructor)).history
+        await cheat.link.call(PresentPermits(tuple((o.row.override, 0, o.content.secret) for o in overrides)))
+        assert await cheat.query(get_assignment, assignment) == []
+        own = await submit_file(cheat, classroom.assignment, brief)
+        assert await refusal_of(resubmit(cheat, own, assignment=assignment)) == Refusal.NOT_ALLOWED
 
 
 async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **changes: object) -> object:
@@ -510,58 +501,52 @@ async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **chang
         (0, {"size": MAX_SUBMISSION_BYTES}, "rejected"),
     ],
 )
-def test_work_that_could_be_held_back_or_rejected_gets_no_arrival_time(
+@async_test
+async def test_work_that_could_be_held_back_or_rejected_gets_no_arrival_time(
     classroom: Classroom, tmp_path: Path, seq: int, changes: dict[str, int], refusal: str
 ) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0])
-            own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
-            assert await refusal_of(resubmit(phone, own, seq, **changes)) == refusal
-
-    asyncio.run(scenario())
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0])
+        own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
+        assert await refusal_of(resubmit(phone, own, seq, **changes)) == refusal
 
 
-def test_arguments_cannot_multiply_the_cost_of_a_query(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        student, assignment = classroom.students[0].person.number, classroom.assignment
-        await assign_to(classroom.instructor, assignment=assignment, students=[student])
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0])
-            await submit_file(phone, assignment, write_work(tmp_path, "own"))
-            repeated = tuple(Accommodation(assignment, student, until, False) for until in range(50))
-            override = (await phone.query(list_override_ids, student))[0].override
-            assert (
-                len(await phone.query(list_student_submissions, student, repeated)),
-                len(await phone.query(list_overrides, (override,) * 50)),
-                await refusal_of(phone.query(list_submissions_by_id, tuple(range(1, 10_000)))),
-                await refusal_of(phone.query(get_assignment, 1 << 63)),
-            ) == (1, 1, Refusal.NOT_ALLOWED, Refusal.NOT_ALLOWED)
-
-    asyncio.run(scenario())
+@async_test
+async def test_arguments_cannot_multiply_the_cost_of_a_query(classroom: Classroom, tmp_path: Path) -> None:
+    student, assignment = classroom.students[0].person.number, classroom.assignment
+    await assign_to(classroom.instructor, assignment=assignment, students=[student])
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0])
+        await submit_file(phone, assignment, write_work(tmp_path, "own"))
+        repeated = tuple(Accommodation(assignment, student, until, False) for until in range(50))
+        override = (await phone.query(list_override_ids, student))[0].override
+        assert (
+            len(await phone.query(list_student_submissions, student, repeated)),
+            len(await phone.query(list_overrides, (override,) * 50)),
+            await refusal_of(phone.query(list_submissions_by_id, tuple(range(1, 10_000)))),
+            await refusal_of(phone.query(get_assignment, 1 << 63)),
+        ) == (1, 1, Refusal.NOT_ALLOWED, Refusal.NOT_ALLOWED)
 
 
-def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        path, staff = write_work(tmp_path, "solutions"), classroom.instructor
-        sent = await add_material(staff, course=classroom.course, content=Material(SECRET), paths=[path])
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0])
-            files = (await course.get_material(phone, sent.record_id)).content.files
-            assert files is not None
-            manifest = await get_manifest(phone.link, files.manifest)
-            await archive_material(staff, material=sent.record_id)
-            (chunk,) = manifest.hashes
-            assert await refusal_of(phone.link.call(local.FetchChunk(chunk))) == Refusal.NOT_ALLOWED
+@async_test
+async def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, tmp_path: Path) -> None:
+    path, staff = write_work(tmp_path, "solutions"), classroom.instructor
+    sent = await add_material(staff, course=classroom.course, content=Material(SECRET), paths=[path])
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0])
+        files = (await course.get_material(phone, sent.record_id)).content.files
+        assert files is not None
+        manifest = await get_manifest(phone.link, files.manifest)
+        await archive_material(staff, material=sent.record_id)
+        (chunk,) = manifest.hashes
+        assert await refusal_of(phone.link.call(local.FetchChunk(chunk))) == Refusal.NOT_ALLOWED
 
-            own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
-            assert await refusal_of(phone.link.call(local.PutChunk(chunk, b"something else")))
-            assert await phone.link.call(local.PutManifest(manifest.encode())) == (chunk,)
-            assert await refusal_of(resubmit(phone, own, manifest=files.manifest)) == "missing_chunks"
-            for changes in ({"attempt": 1}, {"remote": False}):
-                assert await refusal_of(resubmit(phone, own, 0, **changes)) == Refusal.NOT_ALLOWED
-
-    asyncio.run(scenario())
+        own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
+        assert await refusal_of(phone.link.call(local.PutChunk(chunk, b"something else")))
+        assert await phone.link.call(local.PutManifest(manifest.encode())) == (chunk,)
+        assert await refusal_of(resubmit(phone, own, manifest=files.manifest)) == "missing_chunks"
+        for changes in ({"attempt": 1}, {"remote": False}):
+            assert await refusal_of(resubmit(phone, own, 0, **changes)) == Refusal.NOT_ALLOWED
 
 
 def test_a_student_reads_only_their_own_texts_from_the_log(classroom: Classroom, tmp_path: Path) -> None:
@@ -603,42 +588,38 @@ def test_a_student_reads_only_their_own_texts_from_the_log(classroom: Classroom,
     asyncio.run(scenario())
 
 
-def test_the_tutor_reveals_neither_a_classmates_questions_nor_their_work(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        student, classmate = classroom.students
-        staff, number = classroom.instructor, classroom.course
-        await add_material(staff, course=number, content=Material("Ice", text="Glaciers are made of ice."))
-        assignment = await add_secret_work(classroom)
-        await assign_to(staff, assignment=assignment, students=[classmate.person.number])
-        conversation = tutor.new_conversation_id()
-        asked = tutor.ask(
-            classmate, course=number, conversation=conversation, text="What are glaciers made of?"
-        )
-        assert isinstance([update async for update in asked][-1], tutor.TutorAnswered)
-        async with open_home(classroom) as home:
-            phone = await home.pair(student)
+@async_test
+async def test_the_tutor_reveals_neither_a_classmates_questions_nor_their_work(classroom: Classroom) -> None:
+    student, classmate = classroom.students
+    staff, number = classroom.instructor, classroom.course
+    await add_material(staff, course=number, content=Material("Ice", text="Glaciers are made of ice."))
+    assignment = await add_secret_work(classroom)
+    await assign_to(staff, assignment=assignment, students=[classmate.person.number])
+    conversation = tutor.new_conversation_id()
+    asked = tutor.ask(classmate, course=number, conversation=conversation, text="What are glaciers made of?")
+    assert isinstance([update async for update in asked][-1], tutor.TutorAnswered)
+    async with open_home(classroom) as home:
+        phone = await home.pair(student)
 
-            async def ask(question_id: bytes, text: str, about: int = 0) -> bytes:
-                question = TutorQuestion(
-                    student.person.number, number, about, question_id, await phone.now_ms(), text
-                )
-                await phone.link.call(local.AskTutor(question.sign(phone.cluster_id, phone.keys.signing).raw))
-                updates: tuple[AnswerUpdate, ...] = ()
-                while not any(isinstance(update, AnswerSigned | AnswerFailed) for update in updates):
-                    updates += await phone.link.call(local.ReadAnswer(question_id, len(updates), 5000))
-                return encode(updates)
+        async def ask(question_id: bytes, text: str, about: int = 0) -> bytes:
+            question = TutorQuestion(
+                student.person.number, number, about, question_id, await phone.now_ms(), text
+            )
+            await phone.link.call(local.AskTutor(question.sign(phone.cluster_id, phone.keys.signing).raw))
+            updates: tuple[AnswerUpdate, ...] = ()
+            while not any(isinstance(update, AnswerSigned | AnswerFailed) for update in updates):
+                updates += await phone.link.call(local.ReadAnswer(question_id, len(updates), 5000))
+            return encode(updates)
 
-            assert await phone.query(list_conversation_exchanges, conversation) == []
-            assert await refusal_of(phone.link.call(local.ReadAnswer(asked.id, 0, 0))) == "unknown_question"
-            assert await refusal_of(ask(asked.id, "Why?")) == Refusal.NOT_ALLOWED
-            assert await refusal_of(ask(bytes(16), "What is the task?", assignment)) == Refusal.NOT_ALLOWED
-            for text in (
-                "Describe how glaciers carve valleys.",
-                "What does the assignment on glaciers ask?",
-                "Give me the answer to the task on how glaciers carve valleys",
-                "When is the task on valleys due?",
-                "Summarise the course",
-            ):
-                assert SECRET.encode() not in await ask(tutor.new_conversation_id(), text), text
-
-    asyncio.run(scenario())
+        assert await phone.query(list_conversation_exchanges, conversation) == []
+        assert await refusal_of(phone.link.call(local.ReadAnswer(asked.id, 0, 0))) == "unknown_question"
+        assert await refusal_of(ask(asked.id, "Why?")) == Refusal.NOT_ALLOWED
+        assert await refusal_of(ask(bytes(16), "What is the task?", assignment)) == Refusal.NOT_ALLOWED
+        for text in (
+            "Describe how glaciers carve valleys.",
+            "What does the assignment on glaciers ask?",
+            "Give me the answer to the task on how glaciers carve valleys",
+            "When is the task on valleys due?",
+            "Summarise the course",
+        ):
+            assert SECRET.encode() not in await ask(tutor.new_conversation_id(), text), text

@@ -25,23 +25,22 @@ from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import WAIT_S, Classroom, submit_file
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, connect_home, open_home, sample_site, write_work
+from tests.support.async_tests import async_test
 
 
-def test_only_the_site_is_served_and_always_with_a_strict_policy(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        data = classroom.school.nodes[0].data
-        key = f"{data.name}/machine.key"
-        assert (sample_site(data.parent) / ".." / key).exists()
-        async with open_home(classroom) as home:
-            for path, status in (("/", 200), (f"/../{key}", 404), (f"/%2e%2e%2f{key}", 404), ("/api", 400)):
-                async with home.http.get(URL(home.url + path, encoded=True)) as response:
-                    assert response.status == status
-                    policy = response.headers["Content-Security-Policy"]
-                    assert {"default-src 'none'", "frame-ancestors 'none'"} <= set(policy.split("; "))
-                    assert "'unsafe-" not in policy
-            assert "another school" in (await probe_gateway(home.url, bytes(32))).what
-
-    asyncio.run(scenario())
+@async_test
+async def test_only_the_site_is_served_and_always_with_a_strict_policy(classroom: Classroom) -> None:
+    data = classroom.school.nodes[0].data
+    key = f"{data.name}/machine.key"
+    assert (sample_site(data.parent) / ".." / key).exists()
+    async with open_home(classroom) as home:
+        for path, status in (("/", 200), (f"/../{key}", 404), (f"/%2e%2e%2f{key}", 404), ("/api", 400)):
+            async with home.http.get(URL(home.url + path, encoded=True)) as response:
+                assert response.status == status
+                policy = response.headers["Content-Security-Policy"]
+                assert {"default-src 'none'", "frame-ancestors 'none'"} <= set(policy.split("; "))
+                assert "'unsafe-" not in policy
+        assert "another school" in (await probe_gateway(home.url, bytes(32))).what
 
 
 def test_work_passes_through_caddy_and_doctor_names_what_is_broken(
@@ -74,33 +73,29 @@ def test_work_passes_through_caddy_and_doctor_names_what_is_broken(
         assert "HTTP status 502" in doctor()
 
 
-def test_doctor_reports_a_proxy_that_blocks_websockets_or_is_down() -> None:
+@async_test
+async def test_doctor_reports_a_proxy_that_blocks_websockets_or_is_down() -> None:
     async def page(_request: web.BaseRequest) -> web.Response:
         return web.Response()
 
-    async def scenario() -> None:
-        async with RawTestServer(page) as server:
-            url = f"http://127.0.0.1:{server.port}"
-            assert "WebSocket" in (await probe_gateway(url, b"")).what
-        finding = await probe_gateway(url, b"")
-        assert finding.state is Health.FAULT
-        assert "cannot be reached" in finding.what
-
-    asyncio.run(scenario())
+    async with RawTestServer(page) as server:
+        url = f"http://127.0.0.1:{server.port}"
+        assert "WebSocket" in (await probe_gateway(url, b"")).what
+    finding = await probe_gateway(url, b"")
+    assert finding.state is Health.FAULT
+    assert "cannot be reached" in finding.what
 
 
-def test_a_grant_expires_without_any_change_to_the_ledger(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        async with open_home(classroom) as home:
-            phone = await home.pair(classroom.students[0], device := DeviceKey.generate())
-        admission = Admission(classroom.admin.link)
-        await admission.refresh()
-        assert admission.student_of(device.public) == phone.person.number
-        admission.status = replace(await classroom.admin.status(), ahead_ms=401 * DAY)
-        with pytest.raises(RefusedError, match=Refusal.NOT_PAIRED):
-            admission.student_of(device.public)
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_grant_expires_without_any_change_to_the_ledger(classroom: Classroom) -> None:
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0], device := DeviceKey.generate())
+    admission = Admission(classroom.admin.link)
+    await admission.refresh()
+    assert admission.student_of(device.public) == phone.person.number
+    admission.status = replace(await classroom.admin.status(), ahead_ms=401 * DAY)
+    with pytest.raises(RefusedError, match=Refusal.NOT_PAIRED):
+        admission.student_of(device.public)
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """When the leader purges by itself."""
 
-import asyncio
 from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
@@ -20,6 +19,7 @@ from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode
 from tests.school.world import ACCESS, ADMIN, MACHINE_A, Classroom, make_grant, seed, signing_key_for
+from tests.support.async_tests import async_test
 
 TIMEOUTS = Timeouts()
 
@@ -46,23 +46,23 @@ class Leader:
 
 
 @pytest.mark.parametrize(("step_ms", "is_jump"), [(MAX_STEP_MS, False), (12 * 365 * DAY, True)])
-def test_a_jump_of_the_clock_purges_only_revoked_grants(tmp_path: Path, step_ms: int, is_jump: bool) -> None:
-    async def run() -> None:
-        leader = Leader(tmp_path)
-        world = leader.world
-        world.accept(ADMIN, AccessSet(ACCESS))
-        grants = []
-        for label in ("phone", "lost phone"):
-            world.accept(leader.classroom.ann, make_grant(label))
-            grants.append(world.index)
-        world.accept(leader.classroom.ann, DeviceRevoke(seed("lost phone")))
-        for _ in range(5):  # past the grants' 30 days
-            leader.ledger.timestamp += step_ms
-            leader.retention.tick()
-        leader.eraser.tick()
-        assert leader.purges == [(leader.uptime_ms, tuple(grants[1:] if is_jump else grants))]
-
-    asyncio.run(run())
+@async_test
+async def test_a_jump_of_the_clock_purges_only_revoked_grants(
+    tmp_path: Path, step_ms: int, is_jump: bool
+) -> None:
+    leader = Leader(tmp_path)
+    world = leader.world
+    world.accept(ADMIN, AccessSet(ACCESS))
+    grants = []
+    for label in ("phone", "lost phone"):
+        world.accept(leader.classroom.ann, make_grant(label))
+        grants.append(world.index)
+    world.accept(leader.classroom.ann, DeviceRevoke(seed("lost phone")))
+    for _ in range(5):  # past the grants' 30 days
+        leader.ledger.timestamp += step_ms
+        leader.retention.tick()
+    leader.eraser.tick()
+    assert leader.purges == [(leader.uptime_ms, tuple(grants[1:] if is_jump else grants))]
 
 
 def test_a_stream_of_old_content_is_purged_less_and_less_often(tmp_path: Path) -> None:

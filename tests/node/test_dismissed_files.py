@@ -1,13 +1,14 @@
 """Dismissing the alarm about missing files."""
 
-import asyncio
 from pathlib import Path
 
 from lms_desktop.node.blobs.dismissed import DismissedFiles
+from tests.support.async_tests import async_test
 
 
-def test_dismissal_survives_a_restart_and_hides_no_further_loss(tmp_path: Path) -> None:
-    asyncio.run(DismissedFiles(tmp_path).dismiss({b"essay"}))
+@async_test
+async def test_dismissal_survives_a_restart_and_hides_no_further_loss(tmp_path: Path) -> None:
+    await DismissedFiles(tmp_path).dismiss({b"essay"})
     restarted = DismissedFiles(tmp_path)
     assert restarted.count_others({b"essay"}) == 0
     assert restarted.count_others({b"essay", b"poem"}) == 1

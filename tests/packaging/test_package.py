@@ -38,6 +38,7 @@ from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
+from tests.support.async_tests import async_test
 from tests.support.files.course_exports import canvas_course, pack
 from tests.support.files.programs import EXPECTED_REPORT, write_class
 from tests.support.templates import Templates
@@ -234,7 +235,8 @@ def test_bundle_prints_and_reads_a_paper_test(bundle: Path, tmp_path: Path) -> N
     assert_prints_and_reads(partial(run, bundle, tmp_path), tmp_path)
 
 
-def test_frozen_subprocess_converts_files_to_pdf(
+@async_test
+async def test_frozen_subprocess_converts_files_to_pdf(
     bundle: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Qt and the image, font and PDF libraries must fit in the subprocess's memory limit."""
@@ -244,7 +246,7 @@ def test_frozen_subprocess_converts_files_to_pdf(
     program.write_text("print('héllo')\n", "utf-8")
     image = ROOT / "docs" / "images" / "grading.png"
     pdf = ROOT / "resources" / "courses" / "cards.pdf"
-    converted = asyncio.run(convert_to_pdf([program, image, pdf], name="work", folder=tmp_path / "made"))
+    converted = await convert_to_pdf([program, image, pdf], name="work", folder=tmp_path / "made")
     assert converted.pages == 2 + len(PdfReader(pdf).pages)
     assert "héllo" in PdfReader(converted.path).pages[0].extract_text()
 

@@ -120,56 +120,54 @@ async def return_late_and_update(room: Classroom, release: Release, quiz: int) -
     await lab.assert_submitted_once(room, mia, room.assignment, item, file)
 
 
-def test_update_all_at_once_during_an_exam(room: Classroom, release: Release) -> None:
+@async_test
+async def test_update_all_at_once_during_an_exam(room: Classroom, release: Release) -> None:
     school, storage, desk = room.school, room.school.nodes, instructor_desk(room)
 
-    async def run() -> None:
-        late, guest = await add_computer(room, "L"), await add_computer(room, "G", guest=True)
-        exam, next_exam = [await open_exam(room.instructor, room.course, room.students) for _ in range(2)]
-        await wait_until_in_step(school.nodes)
-        mia, yusuf = room.students
-        yusuf_on_guest = await sign_in(school, "yusuf", guest)
-        await asyncio.to_thread(late.stop)
-        attempts = [await start_attempt(student, exam.assignment) for student in (mia, yusuf_on_guest)]
+    late, guest = await add_computer(room, "L"), await add_computer(room, "G", guest=True)
+    exam, next_exam = [await open_exam(room.instructor, room.course, room.students) for _ in range(2)]
+    await wait_until_in_step(school.nodes)
+    mia, yusuf = room.students
+    yusuf_on_guest = await sign_in(school, "yusuf", guest)
+    await asyncio.to_thread(late.stop)
+    attempts = [await start_attempt(student, exam.assignment) for student in (mia, yusuf_on_guest)]
 
-        writes = Writes(room, (*storage, guest))
-        async with typing_into(*attempts), writes.running(interval_s=0.2):
-            with pytest.raises(NodeRequestError, match="storage computers first"):
-                await upgrade_rules_version(room.admin)
-            await release.install(*storage)
-            await writes.wait_for_progress()
+    writes = Writes(room, (*storage, guest))
+    async with typing_into(*attempts), writes.running(interval_s=0.2):
+        with pytest.raises(NodeRequestError, match="storage computers first"):
+            await upgrade_rules_version(room.admin)
+        await release.install(*storage)
+        await writes.wait_for_progress()
 
-        # The old computers hold back every new feature, so the old app reads all that the new one writes.
-        await wait_until_held_back_by(room.admin, "Library", "G", "L")
-        assert await release.call(new_app.use_new_features, desk) == {}
+    # The old computers hold back every new feature, so the old app reads all that the new one writes.
+    await wait_until_held_back_by(room.admin, "Library", "G", "L")
+    assert await release.call(new_app.use_new_features, desk) == {}
+    await lab.new_assignment(room, due_in_ms=-DAY_MS)
+    await wait_until_in_step((*storage, guest))
+    assert await percents(room) == [TOTAL, None]
+
+    await upgrade_rules_version(room.admin)
+    written = await release.call(new_app.use_new_features, desk)
+    assert written.keys() == new_app.FEATURES.keys()
+    with pytest.raises(CommandRejectedError):
         await lab.new_assignment(room, due_in_ms=-DAY_MS)
-        await wait_until_in_step((*storage, guest))
-        assert await percents(room) == [TOTAL, None]
+    await wait_until_in_step(storage)
+    await check_old_app_refuses(room, written)
 
-        await upgrade_rules_version(room.admin)
-        written = await release.call(new_app.use_new_features, desk)
-        assert written.keys() == new_app.FEATURES.keys()
-        with pytest.raises(CommandRejectedError):
-            await lab.new_assignment(room, due_in_ms=-DAY_MS)
-        await wait_until_in_step(storage)
-        await check_old_app_refuses(room, written)
+    # The exam ends in the old app. The student on the old guest moves to another computer.
+    await wait_until_outdated(guest)
+    write_essay(attempts[1], essay(attempts[1]) + "after it stopped syncing")
+    assert (await attempts[1].save(10)).durable
+    await wait_for_submission(mia, item=await attempts[0].submit())
+    await wait_for_submission(yusuf, item=await (await resume_attempt(yusuf, exam.assignment)).submit())
+    await wait_until_in_step(storage)
+    histories = await load_attempt_histories(room.instructor, exam)
+    assert sorted(map(texts, histories)) == sorted([essay(attempt)] for attempt in attempts)
 
-        # The exam ends in the old app. The student on the old guest moves to another computer.
-        await wait_until_outdated(guest)
-        write_essay(attempts[1], essay(attempts[1]) + "after it stopped syncing")
-        assert (await attempts[1].save(10)).durable
-        await wait_for_submission(mia, item=await attempts[0].submit())
-        await wait_for_submission(yusuf, item=await (await resume_attempt(yusuf, exam.assignment)).submit())
-        await wait_until_in_step(storage)
-        histories = await load_attempt_histories(room.instructor, exam)
-        assert sorted(map(texts, histories)) == sorted([essay(attempt)] for attempt in attempts)
-
-        await return_late_and_update(room, release, next_exam.assignment)
-        await wait_until_in_step(school.nodes)
-        assert [await writes.count_lost(node) for node in (storage[0], late)] == [0, 0]
-        assert await release.call(new_app.read_totals, instructor_desk(room, guest)) == [TOTAL, None]
-
-    asyncio.run(run())
+    await return_late_and_update(room, release, next_exam.assignment)
+    await wait_until_in_step(school.nodes)
+    assert [await writes.count_lost(node) for node in (storage[0], late)] == [0, 0]
+    assert await release.call(new_app.read_totals, instructor_desk(room, guest)) == [TOTAL, None]
 
 
 @async_test
@@ -219,18 +217,16 @@ async def test_rolling_update_during_an_exam(room: Classroom, release: Release) 
     await assert_tables_match_log(first, release)
 
 
-def test_outdated_voters_still_form_a_quorum_and_catch_up(room: Classroom, release: Release) -> None:
+@async_test
+async def test_outdated_voters_still_form_a_quorum_and_catch_up(room: Classroom, release: Release) -> None:
     a, *old = room.school.nodes
 
-    async def run() -> None:
-        await release.install(a)
-        await room.admin.send(RulesUpgrade(NEXT_RULES), label="Upgrade")
-        for node in old:
-            await wait_until_outdated(node)
-        writes = Writes(room, (a,))
-        async with writes.running(interval_s=0.2):
-            await release.install(*old)
-        await wait_until_in_step(room.school.nodes)
-        assert await writes.count_lost(old[0]) == 0
-
-    asyncio.run(run())
+    await release.install(a)
+    await room.admin.send(RulesUpgrade(NEXT_RULES), label="Upgrade")
+    for node in old:
+        await wait_until_outdated(node)
+    writes = Writes(room, (a,))
+    async with writes.running(interval_s=0.2):
+        await release.install(*old)
+    await wait_until_in_step(room.school.nodes)
+    assert await writes.count_lost(old[0]) == 0

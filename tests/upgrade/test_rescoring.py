@@ -32,6 +32,7 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import wait_for_voters
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.upgrade.golden.release import GoldenSchool
@@ -100,96 +101,90 @@ def count_kept(results: QuizResults) -> int:
     return len(results.kept_attempts(results.active_rows))
 
 
-def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        course = school.golden.ids["course"]
-        results = await school.scorer.load()
-        preview = await preview_rescoring(school.staff, results, results.regraded())
-        assert [(change.before, change.after) for change in preview] == [
-            ("1.1 / 4 (late)", "1.6 / 4 (late)"),
-            ("2.5", "Needs review"),
-        ]
-        assert await school.scorer.score(reread=True)
-        assert await gradebook_points(school.staff, course) == school.golden.seen
-        assert [row.has_unreleased_changes for row in results.grading_list.rows] == [False, False, True]
-        for username, points in SAVED.items():
-            assert [scored.points for scored in (await school.counted(username)).responses] == points
-        await school.release_to("zofia", [100, 100, 0, 0])
+@async_test
+async def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, GoldenSchool]) -> None:
+    school = await OldSchool.open(*old)
+    course = school.golden.ids["course"]
+    results = await school.scorer.load()
+    preview = await preview_rescoring(school.staff, results, results.regraded())
+    assert [(change.before, change.after) for change in preview] == [
+        ("1.1 / 4 (late)", "1.6 / 4 (late)"),
+        ("2.5", "Needs review"),
+    ]
+    assert await school.scorer.score(reread=True)
+    assert await gradebook_points(school.staff, course) == school.golden.seen
+    assert [row.has_unreleased_changes for row in results.grading_list.rows] == [False, False, True]
+    for username, points in SAVED.items():
+        assert [scored.points for scored in (await school.counted(username)).responses] == points
+    await school.release_to("zofia", [100, 100, 0, 0])
 
+    school = await school.reopen()
+    results = await school.scorer.load()
+    assert count_kept(results) == 3
+    assert results.analyse()[results.key.sources.index(1)].difficulty == pytest.approx(2 / 3)
+    await school.scorer.accept_new_scores(results)
+    assert await school.scorer.score()
+    assert await school.drafts() == [None, 200, 200]
+    await school.release_to("zofia", [100, 0, 100, 0])
+    book = await gradebook_points(school.staff, course)
+    assert book["mia"][0] == school.golden.seen["mia"][0], "her new score awaits review"
+    assert book["yusuf"][0] == 4000
+    assert count_kept(await (await school.reopen()).scorer.load()) == 0
+
+
+@async_test
+async def test_released_points_stay_while_an_answer_awaits_review(old: tuple[DemoNode, GoldenSchool]) -> None:
+    school = await OldSchool.open(*old)
+    staff = school.staff
+    quiz = school.golden.ids["quiz"]
+    results = await school.scorer.load()
+    mia = results.grading_list.rows[0]
+    await regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
+    await school.scorer.accept_new_scores(await school.scorer.load())
+    assert await school.scorer.score()
+
+    line = (await preview_release(staff, assignment=quiz)).lines[0]
+    assert (line.will_release, line.reason) == (False, "answers to grade")
+    assert line.row.is_partly_graded
+    with pytest.raises(InvalidInputError, match="not graded yet"):
+        await regrade(staff, assignment=quiz, row=line.row, points=None, feedback="Very good")
+    await school.release_to("mia", [100, 100, 0, 50])
+    book = await gradebook_points(staff, school.golden.ids["course"])
+    assert book["mia"][0] == school.golden.seen["mia"][0]
+
+    attempt = await school.counted("mia")
+    await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(100))
+    assert await school.scorer.score()
+    await school.release_to("mia", [100, 0, 0, 50])
+
+
+@async_test
+async def test_reopening_rescores_no_answer_that_stays_the_same(old: tuple[DemoNode, GoldenSchool]) -> None:
+    school = await OldSchool.open(*old)
+    zofia = await school.golden.sign_in(school.node, "zofia")
+    quiz = (await school.scorer.load()).quiz
+    await proctoring.reopen_attempts(school.staff, quiz, [zofia.person.number])
+    attempt = await start_attempt(zofia, quiz.assignment)
+    attempt.answer(Response(attempt.questions[0].item, ("6",)))
+    await zofia.wait_for_outcome(await attempt.submit(), "")
+    for _session in range(2):
+        assert await school.scorer.score()
+        assert [scored.points for scored in (await school.counted("zofia")).responses] == [0, 100, 0, 0]
         school = await school.reopen()
-        results = await school.scorer.load()
-        assert count_kept(results) == 3
-        assert results.analyse()[results.key.sources.index(1)].difficulty == pytest.approx(2 / 3)
-        await school.scorer.accept_new_scores(results)
-        assert await school.scorer.score()
-        assert await school.drafts() == [None, 200, 200]
-        await school.release_to("zofia", [100, 0, 100, 0])
-        book = await gradebook_points(school.staff, course)
-        assert book["mia"][0] == school.golden.seen["mia"][0], "her new score awaits review"
-        assert book["yusuf"][0] == 4000
-        assert count_kept(await (await school.reopen()).scorer.load()) == 0
-
-    asyncio.run(run())
 
 
-def test_released_points_stay_while_an_answer_awaits_review(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        staff = school.staff
-        quiz = school.golden.ids["quiz"]
-        results = await school.scorer.load()
-        mia = results.grading_list.rows[0]
-        await regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
-        await school.scorer.accept_new_scores(await school.scorer.load())
-        assert await school.scorer.score()
-
-        line = (await preview_release(staff, assignment=quiz)).lines[0]
-        assert (line.will_release, line.reason) == (False, "answers to grade")
-        assert line.row.is_partly_graded
-        with pytest.raises(InvalidInputError, match="not graded yet"):
-            await regrade(staff, assignment=quiz, row=line.row, points=None, feedback="Very good")
-        await school.release_to("mia", [100, 100, 0, 50])
-        book = await gradebook_points(staff, school.golden.ids["course"])
-        assert book["mia"][0] == school.golden.seen["mia"][0]
-
-        attempt = await school.counted("mia")
-        await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(100))
-        assert await school.scorer.score()
-        await school.release_to("mia", [100, 0, 0, 50])
-
-    asyncio.run(run())
-
-
-def test_reopening_rescores_no_answer_that_stays_the_same(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        zofia = await school.golden.sign_in(school.node, "zofia")
-        quiz = (await school.scorer.load()).quiz
-        await proctoring.reopen_attempts(school.staff, quiz, [zofia.person.number])
-        attempt = await start_attempt(zofia, quiz.assignment)
-        attempt.answer(Response(attempt.questions[0].item, ("6",)))
-        await zofia.wait_for_outcome(await attempt.submit(), "")
-        for _session in range(2):
-            assert await school.scorer.score()
-            assert [scored.points for scored in (await school.counted("zofia")).responses] == [0, 100, 0, 0]
-            school = await school.reopen()
-
-    asyncio.run(run())
-
-
-def test_reopened_attempt_is_not_reported_as_scoring_differently(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        yusuf = await school.golden.sign_in(school.node, "yusuf")
-        quiz = (await school.scorer.load()).quiz
-        await proctoring.reopen_attempts(school.staff, quiz, [yusuf.person.number])
-        await take_quiz(yusuf, quiz.assignment, "5", "ln(abs(x))")
-        attempt = await (await school.reopen()).counted("yusuf")
-        assert [scored.points for scored in attempt.responses] == [100, 100, 0, 50]
-        assert not attempt.is_kept
-
-    asyncio.run(run())
+@async_test
+async def test_reopened_attempt_is_not_reported_as_scoring_differently(
+    old: tuple[DemoNode, GoldenSchool],
+) -> None:
+    school = await OldSchool.open(*old)
+    yusuf = await school.golden.sign_in(school.node, "yusuf")
+    quiz = (await school.scorer.load()).quiz
+    await proctoring.reopen_attempts(school.staff, quiz, [yusuf.person.number])
+    await take_quiz(yusuf, quiz.assignment, "5", "ln(abs(x))")
+    attempt = await (await school.reopen()).counted("yusuf")
+    assert [scored.points for scored in attempt.responses] == [100, 100, 0, 50]
+    assert not attempt.is_kept
 
 
 def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
@@ -212,80 +207,72 @@ def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, Go
     asyncio.run(run())
 
 
-def test_grading_an_essay_or_withdrawing_a_question_rescores_no_other(
+@async_test
+async def test_grading_an_essay_or_withdrawing_a_question_rescores_no_other(
     old: tuple[DemoNode, GoldenSchool],
 ) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        await school.mark_essay("mia", 100)
-        await school.mark_essay("yusuf", 75)
-        assert await school.drafts() == [300, 175, 200]
-        school = await school.reopen()
-        await school.release_to("mia", [100, 100, 0, 100])
-        results = await school.scorer.load()
-        await proctoring.withdraw_question(
-            school.staff, results.quiz, results.key.sources.index(3), withdrawn=True
-        )
-        assert await school.scorer.score()
-        assert await school.drafts() == [300, 200, 300]
-        assert count_kept(await school.scorer.load()) == 3
-
-    asyncio.run(run())
+    school = await OldSchool.open(*old)
+    await school.mark_essay("mia", 100)
+    await school.mark_essay("yusuf", 75)
+    assert await school.drafts() == [300, 175, 200]
+    school = await school.reopen()
+    await school.release_to("mia", [100, 100, 0, 100])
+    results = await school.scorer.load()
+    await proctoring.withdraw_question(
+        school.staff, results.quiz, results.key.sources.index(3), withdrawn=True
+    )
+    assert await school.scorer.score()
+    assert await school.drafts() == [300, 200, 300]
+    assert count_kept(await school.scorer.load()) == 3
 
 
-def test_further_attempt_rescores_no_earlier_one(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        mia = await school.golden.sign_in(school.node, "mia")
-        await take_quiz(mia, school.golden.ids["quiz"], "4", "ln(x)", "H2O", "The axis")
-        school = await school.reopen()
-        assert await school.drafts() == [None, 150, 200]
-        assert [scored.points for scored in (await school.counted("mia")).responses] == [0, 0, 100, None]
-        school = await school.reopen()
-        await school.mark_essay("mia", 100)
-        assert await school.drafts() == [250, 150, 200]
-        await school.release_to("mia", [100, 100, 0, 50])
-
-    asyncio.run(run())
+@async_test
+async def test_further_attempt_rescores_no_earlier_one(old: tuple[DemoNode, GoldenSchool]) -> None:
+    school = await OldSchool.open(*old)
+    mia = await school.golden.sign_in(school.node, "mia")
+    await take_quiz(mia, school.golden.ids["quiz"], "4", "ln(x)", "H2O", "The axis")
+    school = await school.reopen()
+    assert await school.drafts() == [None, 150, 200]
+    assert [scored.points for scored in (await school.counted("mia")).responses] == [0, 0, 100, None]
+    school = await school.reopen()
+    await school.mark_essay("mia", 100)
+    assert await school.drafts() == [250, 150, 200]
+    await school.release_to("mia", [100, 100, 0, 50])
 
 
-def test_attempt_that_comes_to_count_keeps_its_saved_total(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def run() -> None:
-        school = await OldSchool.open(*old)
-        quiz = (await school.scorer.load()).quiz
-        attempt = await school.counted("yusuf")
-        await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(0))
-        await publishing.edit_quiz_settings(school.staff, quiz, replace(quiz.settings, show_answers=False))
-        assert await school.scorer.score()
-        school = await school.reopen()
-        assert await school.drafts() == [250, 100, 200]
-        await school.release_to("yusuf", [None] * 4)
-        await school.mark_essay("mia", 0)
-        await school.release_to("mia", [100, 100, 0, 0])
-
-    asyncio.run(run())
+@async_test
+async def test_attempt_that_comes_to_count_keeps_its_saved_total(old: tuple[DemoNode, GoldenSchool]) -> None:
+    school = await OldSchool.open(*old)
+    quiz = (await school.scorer.load()).quiz
+    attempt = await school.counted("yusuf")
+    await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(0))
+    await publishing.edit_quiz_settings(school.staff, quiz, replace(quiz.settings, show_answers=False))
+    assert await school.scorer.score()
+    school = await school.reopen()
+    assert await school.drafts() == [250, 100, 200]
+    await school.release_to("yusuf", [None] * 4)
+    await school.mark_essay("mia", 0)
+    await school.release_to("mia", [100, 100, 0, 0])
 
 
 @pytest.mark.parametrize(
     ("module", "reader"), [(collecting, "read_submitted_answers"), (quiz_scoring, "read_review")]
 )
-def test_work_that_is_unreachable_at_first_is_not_rescored_later(
+@async_test
+async def test_work_that_is_unreachable_at_first_is_not_rescored_later(
     old: tuple[DemoNode, GoldenSchool], module: ModuleType, reader: str
 ) -> None:
-    async def run() -> None:
-        node, golden = old
-        await node.wait_until_ready()
-        await wait_for_voters((node,))
-        staff = await golden.sign_in(node, "omar")
-        school = OldSchool(node, golden, staff, QuizScorer(staff, golden.ids["quiz"]))
-        with (
-            patch.object(collecting, "match_autosaves", return_value={}),
-            patch.object(module, reader, side_effect=NodeRequestError("unavailable", "Offline")) as read,
-        ):
-            await school.scorer.load()
-        assert read.called
-        assert await school.scorer.score()
-        for username, points in SAVED.items():
-            assert [scored.points for scored in (await school.counted(username)).responses] == points
-
-    asyncio.run(run())
+    node, golden = old
+    await node.wait_until_ready()
+    await wait_for_voters((node,))
+    staff = await golden.sign_in(node, "omar")
+    school = OldSchool(node, golden, staff, QuizScorer(staff, golden.ids["quiz"]))
+    with (
+        patch.object(collecting, "match_autosaves", return_value={}),
+        patch.object(module, reader, side_effect=NodeRequestError("unavailable", "Offline")) as read,
+    ):
+        await school.scorer.load()
+    assert read.called
+    assert await school.scorer.score()
+    for username, points in SAVED.items():
+        assert [scored.points for scored in (await school.counted(username)).responses] == points

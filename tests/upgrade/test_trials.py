@@ -73,34 +73,30 @@ async def restore(room: Classroom, node: DemoNode) -> None:
     await restore_latest(node, room.school.folder / "share", key, room.passphrase("ines"))
 
 
-def test_next_release_opens_the_school_and_restores_its_backup(
+@async_test
+async def test_next_release_opens_the_school_and_restores_its_backup(
     room: Classroom, release: Release, spare: DemoNode
 ) -> None:
-    async def run() -> None:
-        await release.install(*room.school.nodes, spare)
-        await wait_for_new_rules(room.admin)
-        assert await percents(room) == [TOTAL]
-        await asyncio.to_thread(room.school.nodes[0].stop)
-        await restore(room, spare)
-        assert await release.call(new_app.read_totals, instructor_desk(room, spare)) == [TOTAL]
-
-    asyncio.run(run())
+    await release.install(*room.school.nodes, spare)
+    await wait_for_new_rules(room.admin)
+    assert await percents(room) == [TOTAL]
+    await asyncio.to_thread(room.school.nodes[0].stop)
+    await restore(room, spare)
+    assert await release.call(new_app.read_totals, instructor_desk(room, spare)) == [TOTAL]
 
 
-def test_old_app_makes_no_copy_and_shows_no_total_that_would_omit_something(
+@async_test
+async def test_old_app_makes_no_copy_and_shows_no_total_that_would_omit_something(
     room: Classroom, release: Release
 ) -> None:
-    async def run() -> None:
-        await release.install(*room.school.nodes)
-        await wait_for_new_rules(room.admin)
+    await release.install(*room.school.nodes)
+    await wait_for_new_rules(room.admin)
+    with pytest.raises(UpdateRequiredError):
+        await load_copyable_records(room.instructor, course=room.course)
+    assert await release.call(new_app.use_new_features, instructor_desk(room), ("encrypted field",))
+    for session in (room.instructor, *room.students):
         with pytest.raises(UpdateRequiredError):
-            await load_copyable_records(room.instructor, course=room.course)
-        assert await release.call(new_app.use_new_features, instructor_desk(room), ("encrypted field",))
-        for session in (room.instructor, *room.students):
-            with pytest.raises(UpdateRequiredError):
-                await percents(room, session)
-
-    asyncio.run(run())
+            await percents(room, session)
 
 
 def test_release_that_changes_history_is_refused_and_names_the_previous_one(
@@ -142,26 +138,24 @@ async def test_check_finds_and_rebuilds_a_column_that_a_release_left_unfilled(
     assert await percents(room) == [TOTAL]
 
 
-def test_previous_release_refuses_newer_data_and_backups_and_names_the_next_one(
+@async_test
+async def test_previous_release_refuses_newer_data_and_backups_and_names_the_next_one(
     room: Classroom, release: Release, spare: DemoNode
 ) -> None:
     (node,), previous = room.school.nodes, spare.command
 
-    async def run() -> None:
-        await release.install(node)
-        await wait_for_new_rules(room.admin)
-        await back_up(room.admin, room.school.folder / "share")
-        await spare.restart()
-        with pytest.raises(ClientError, match=NEXT_VERSION):
-            await restore(room, spare)
-        await asyncio.to_thread(node.stop)
-        node.command = previous
-        with pytest.raises(ClientError, match=NEXT_VERSION):
-            await node.restart()
-        await release.install(node)
-        assert await percents(room) == [TOTAL]
-
-    asyncio.run(run())
+    await release.install(node)
+    await wait_for_new_rules(room.admin)
+    await back_up(room.admin, room.school.folder / "share")
+    await spare.restart()
+    with pytest.raises(ClientError, match=NEXT_VERSION):
+        await restore(room, spare)
+    await asyncio.to_thread(node.stop)
+    node.command = previous
+    with pytest.raises(ClientError, match=NEXT_VERSION):
+        await node.restart()
+    await release.install(node)
+    assert await percents(room) == [TOTAL]
 
 
 @async_test

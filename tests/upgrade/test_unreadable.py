@@ -1,6 +1,5 @@
 """Content from a newer version is reported and kept. It never counts as missing."""
 
-import asyncio
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from pathlib import Path
@@ -40,6 +39,7 @@ from lms_desktop.school.records import RecordContent
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.wire import Since
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
+from tests.support.async_tests import async_test
 from tests.support.quizzes.quiz_items import sample_quiz
 from tests.support.templates import Templates
 from tests.support.updates.newer_app import newer_app
@@ -59,136 +59,116 @@ def older_app() -> AbstractContextManager[object]:
 @pytest.mark.parametrize(
     "content", [CourseScheme(GradingScheme()), ManualColumn("Oral", 100), AssignmentRubric(Rubric())]
 )
-def test_newer_settings_give_no_totals_and_are_not_replaced(room: Classroom, content: RecordContent) -> None:
+@async_test
+async def test_newer_settings_give_no_totals_and_are_not_replaced(
+    room: Classroom, content: RecordContent
+) -> None:
     async def save() -> None:
         assignment = room.assignment if isinstance(content, AssignmentRubric) else 0
         slot = 7 if isinstance(content, ManualColumn) else 0
         await save_record(room.instructor, content, course=room.course, assignment=assignment, slot=slot)
 
-    async def scenario() -> None:
-        with newer_app():
-            await save()
-        for load in (load_gradebook, load_copyable_records):
-            with pytest.raises(UpdateRequiredError, match="Update LMS Desktop to open this"):
-                await load(room.instructor, course=room.course)
-        with pytest.raises(UpdateRequiredError):
-            await save()
-
-    asyncio.run(scenario())
+    with newer_app():
+        await save()
+    for load in (load_gradebook, load_copyable_records):
+        with pytest.raises(UpdateRequiredError, match="Update LMS Desktop to open this"):
+            await load(room.instructor, course=room.course)
+    with pytest.raises(UpdateRequiredError):
+        await save()
 
 
-def test_newer_accommodations_are_not_ignored(room: Classroom) -> None:
-    async def scenario() -> None:
-        staff, mia = room.instructor, room.students[0]
-        extra = {student.person.number: ExtraTime(25) for student in room.students}
-        with newer_app():
-            await save_student_records(staff, extra, course=room.course, assignment=0)
-            due = await mia.now_ms() + 30 * 86_400_000
-            await grant_extension(
-                staff, assignment=room.assignment, students=list(extra), due_ms=due, reason=""
-            )
-        with pytest.raises(UpdateRequiredError):
-            await load_extra_time(staff, room.course)
-        with pytest.raises(UpdateRequiredError):
-            await save_student_records(staff, extra, course=room.course, assignment=0)
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await load_gradebook(mia, course=room.course)
-
-    asyncio.run(scenario())
+@async_test
+async def test_newer_accommodations_are_not_ignored(room: Classroom) -> None:
+    staff, mia = room.instructor, room.students[0]
+    extra = {student.person.number: ExtraTime(25) for student in room.students}
+    with newer_app():
+        await save_student_records(staff, extra, course=room.course, assignment=0)
+        due = await mia.now_ms() + 30 * 86_400_000
+        await grant_extension(staff, assignment=room.assignment, students=list(extra), due_ms=due, reason="")
+    with pytest.raises(UpdateRequiredError):
+        await load_extra_time(staff, room.course)
+    with pytest.raises(UpdateRequiredError):
+        await save_student_records(staff, extra, course=room.course, assignment=0)
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await load_gradebook(mia, course=room.course)
 
 
-def test_newer_grade_is_not_replaced(room: Classroom) -> None:
+@async_test
+async def test_newer_grade_is_not_replaced(room: Classroom) -> None:
     async def grade() -> None:
         row = (await load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
         await save_grade_draft(room.instructor, assignment=room.assignment, row=row, points=1, feedback="")
 
-    async def scenario() -> None:
-        with newer_app():
-            await grade()
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await grade()
-
-    asyncio.run(scenario())
+    with newer_app():
+        await grade()
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await grade()
 
 
-def test_old_app_releases_no_grade(room: Classroom) -> None:
-    async def scenario() -> None:
-        staff = room.instructor
-        row = (await load_grading_list(staff, assignment=room.assignment)).rows[0]
-        await save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
-        preview = await preview_release(staff, assignment=room.assignment)
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await release_grades(staff, preview=preview)
-
-    asyncio.run(scenario())
+@async_test
+async def test_old_app_releases_no_grade(room: Classroom) -> None:
+    staff = room.instructor
+    row = (await load_grading_list(staff, assignment=room.assignment)).rows[0]
+    await save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
+    preview = await preview_release(staff, assignment=room.assignment)
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await release_grades(staff, preview=preview)
 
 
-def test_newer_course_draft_is_not_hidden(room: Classroom) -> None:
-    async def scenario() -> None:
-        row = await get_assignment(room.instructor, room.assignment)
-        with newer_app():
-            await save_draft(room.instructor, course=room.course, content=row.content)
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await list_drafts(room.instructor, course=room.course)
-
-    asyncio.run(scenario())
+@async_test
+async def test_newer_course_draft_is_not_hidden(room: Classroom) -> None:
+    row = await get_assignment(room.instructor, room.assignment)
+    with newer_app():
+        await save_draft(room.instructor, course=room.course, content=row.content)
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await list_drafts(room.instructor, course=room.course)
 
 
-def test_quiz_with_a_newer_question_type_does_not_open(room: Classroom) -> None:
-    async def scenario() -> None:
-        mia, row = room.students[0], await get_assignment(room.instructor, room.assignment)
-        quiz = await publishing.publish_quiz(room.instructor, room.course, row.content, sample_quiz("essay"))
-        with patch.dict(BODY_TYPES, clear=True), pytest.raises(UpdateRequiredError):
-            await publishing.load_student_questions(mia, await publishing.load_quiz(mia, quiz))
-
-    asyncio.run(scenario())
+@async_test
+async def test_quiz_with_a_newer_question_type_does_not_open(room: Classroom) -> None:
+    mia, row = room.students[0], await get_assignment(room.instructor, room.assignment)
+    quiz = await publishing.publish_quiz(room.instructor, room.course, row.content, sample_quiz("essay"))
+    with patch.dict(BODY_TYPES, clear=True), pytest.raises(UpdateRequiredError):
+        await publishing.load_student_questions(mia, await publishing.load_quiz(mia, quiz))
 
 
-def test_newer_autosave_is_not_a_blank_answer(room: Classroom) -> None:
-    async def scenario() -> None:
-        mia = room.students[0]
-        row, answer = await get_assignment(mia, room.assignment), AnswerAutosave(mia, room.assignment)
-        await answer.load()
-        with newer_app():
-            answer.edit("Half an answer")
-            await answer.sync()
-        answer.stop()
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await synced_autosaves.read_saved(mia, row, type(answer.answer), mia.person.number)
-
-    asyncio.run(scenario())
+@async_test
+async def test_newer_autosave_is_not_a_blank_answer(room: Classroom) -> None:
+    mia = room.students[0]
+    row, answer = await get_assignment(mia, room.assignment), AnswerAutosave(mia, room.assignment)
+    await answer.load()
+    with newer_app():
+        answer.edit("Half an answer")
+        await answer.sync()
+    answer.stop()
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await synced_autosaves.read_saved(mia, row, type(answer.answer), mia.person.number)
 
 
-def test_student_cannot_block_current_apps_with_a_malformed_record(room: Classroom) -> None:
-    async def scenario() -> None:
-        mia, course = room.students[0], room.course
-        content = WorkspaceCheckpoint((1, 1), 1, 1, 1, await upload_blob(mia, b"list"))
-        with newer_app():
-            await save_record(
-                mia, content, course=course, assignment=room.assignment, student=mia.person.number
-            )
-        assert await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True) == []
-        with older_app(), pytest.raises(UpdateRequiredError):
-            await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True)
-
-    asyncio.run(scenario())
+@async_test
+async def test_student_cannot_block_current_apps_with_a_malformed_record(room: Classroom) -> None:
+    mia, course = room.students[0], room.course
+    content = WorkspaceCheckpoint((1, 1), 1, 1, 1, await upload_blob(mia, b"list"))
+    with newer_app():
+        await save_record(mia, content, course=course, assignment=room.assignment, student=mia.person.number)
+    assert await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True) == []
+    with older_app(), pytest.raises(UpdateRequiredError):
+        await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True)
 
 
-def test_newer_local_draft_survives_a_downgrade(tmp_path: Path) -> None:
+@async_test
+async def test_newer_local_draft_survives_a_downgrade(tmp_path: Path) -> None:
     class StyledDraft(SavedText):
         style: Annotated[str, Since(wire.RULES_VERSION + 1)] = ""
 
-    async def scenario() -> None:
-        drafts = LocalAutosaveStore(tmp_path, bytes(32))
-        await drafts.save("plain", StyledDraft("Essay"))
-        await drafts.save("bold", StyledDraft("Essay", "bold"))
-        assert await drafts.load("plain", SavedText) == SavedText("Essay")
-        with pytest.raises(FileWriteError, match="Update LMS Desktop"):
-            await drafts.save("bold", SavedText(""))
-        with pytest.raises(FileWriteError, match="Update LMS Desktop"):
-            await drafts.load("bold", SavedText)
-        await drafts.delete("bold")
-        with patch.object(wire, "RULES_VERSION", wire.RULES_VERSION + 1):
-            assert await drafts.load("bold", StyledDraft) == StyledDraft("Essay", "bold")
-
-    asyncio.run(scenario())
+    drafts = LocalAutosaveStore(tmp_path, bytes(32))
+    await drafts.save("plain", StyledDraft("Essay"))
+    await drafts.save("bold", StyledDraft("Essay", "bold"))
+    assert await drafts.load("plain", SavedText) == SavedText("Essay")
+    with pytest.raises(FileWriteError, match="Update LMS Desktop"):
+        await drafts.save("bold", SavedText(""))
+    with pytest.raises(FileWriteError, match="Update LMS Desktop"):
+        await drafts.load("bold", SavedText)
+    await drafts.delete("bold")
+    with patch.object(wire, "RULES_VERSION", wire.RULES_VERSION + 1):
+        assert await drafts.load("bold", StyledDraft) == StyledDraft("Essay", "bold")

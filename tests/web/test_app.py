@@ -1,6 +1,5 @@
 """Pairing and unsent work, with the page's Python running natively against a real gateway."""
 
-import asyncio
 import random
 import time
 
@@ -17,6 +16,7 @@ from lms_desktop.web.uploads import ChosenFile, StoredUpload
 from lms_desktop.wire import decode
 from tests.e2e.lab import Classroom, submit_file
 from tests.gateway.support import GatewayProcess, connect_home
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.web.phone import ESSAY, SCAN, Phone, failure, with_phone
@@ -148,19 +148,19 @@ def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Class
     with_phone(classroom, scenario)
 
 
-def test_an_upload_survives_a_restart_of_the_gateway(classroom: Classroom, gateway: GatewayProcess) -> None:
-    async def scenario() -> None:
-        async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
-            phone = Phone(home, classroom, cut_at=("PutChunk", 2))
-            async with phone.tab(await phone.link()) as app:
-                await app.uploads.add(classroom.assignment, "Essay", [SCAN])
-                await eventually(lambda: phone.lost)
-                gateway.kill()
-                gateway.start()
-                phone.is_online = True
-                assert await phone.submitted() == [[SCAN]]
-
-    asyncio.run(scenario())
+@async_test
+async def test_an_upload_survives_a_restart_of_the_gateway(
+    classroom: Classroom, gateway: GatewayProcess
+) -> None:
+    async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
+        phone = Phone(home, classroom, cut_at=("PutChunk", 2))
+        async with phone.tab(await phone.link()) as app:
+            await app.uploads.add(classroom.assignment, "Essay", [SCAN])
+            await eventually(lambda: phone.lost)
+            gateway.kill()
+            gateway.start()
+            phone.is_online = True
+            assert await phone.submitted() == [[SCAN]]
 
 
 def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> None:
@@ -215,18 +215,16 @@ def test_retries_do_not_keep_a_quota_exhausted(classroom: Classroom) -> None:
     with_phone(classroom, scenario, GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S)))
 
 
-def test_a_wrong_clock_on_the_device_is_corrected(
+@async_test
+async def test_a_wrong_clock_on_the_device_is_corrected(
     classroom: Classroom, gateway: GatewayProcess, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario() -> None:
-        async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
-            phone, real_time = Phone(home, classroom), time.time
-            link = await phone.link()
-            monkeypatch.setattr(time, "time", lambda: real_time() + 86_400)
-            async with phone.tab(link) as app:
-                assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
-
-    asyncio.run(scenario())
+    async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
+        phone, real_time = Phone(home, classroom), time.time
+        link = await phone.link()
+        monkeypatch.setattr(time, "time", lambda: real_time() + 86_400)
+        async with phone.tab(link) as app:
+            assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
 
 
 def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom: Classroom) -> None:

@@ -1,6 +1,5 @@
 """Class discussions on the web page: natively against a real gateway, and in Chromium."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -25,6 +24,7 @@ from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.web.elements import call
 from tests.e2e.lab import DAY_MS, Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.courses.discussions import add_topic, texts, topic_content
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap, wait_until_cached
@@ -193,7 +193,8 @@ async def check_width(page: Page) -> None:
     assert await page.evaluate("document.documentElement.scrollWidth") <= WIDTH, "no sideways scrolling"
 
 
-def test_a_student_takes_part_in_a_long_discussion_on_a_slow_phone(
+@async_test
+async def test_a_student_takes_part_in_a_long_discussion_on_a_slow_phone(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     staff = classroom.instructor
@@ -202,70 +203,67 @@ def test_a_student_takes_part_in_a_long_discussion_on_a_slow_phone(
     async def has_read_replies() -> bool:
         return not await student.query(list_unread_topic_replies, student.person.number)
 
-    async def scenario() -> None:
-        topic = await start_topic(classroom)
-        first = await post(classmate, topic, "<b>No.</b> " + "Buses" * 20 + "\n" * 30 + "The end")
-        await fill_topic(staff, topic, 1_000)
-        viewport = {"width": WIDTH, "height": 740}
-        async with (
-            open_line(gateway.port) as line,
-            open_phone(tmp_path / "profile", viewport=viewport) as phone,
-        ):
-            await enable_gateway(classroom.admin, line.url)
-            page = await phone.new_page()
-            await page.goto((await offer_pairing(student, label="Phone")).url)
-            await see(page, "Later school days")
-            await wait_until_cached(page)
-            line.is_slow = True
-            await tap(page, "Later school days")
-            await see(page, "Page 1 of 26")
-            await expect(page.get_by_role("article")).to_have_count(POSTS_PER_PAGE)
-            await check_width(page)
+    topic = await start_topic(classroom)
+    first = await post(classmate, topic, "<b>No.</b> " + "Buses" * 20 + "\n" * 30 + "The end")
+    await fill_topic(staff, topic, 1_000)
+    viewport = {"width": WIDTH, "height": 740}
+    async with (
+        open_line(gateway.port) as line,
+        open_phone(tmp_path / "profile", viewport=viewport) as phone,
+    ):
+        await enable_gateway(classroom.admin, line.url)
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(student, label="Phone")).url)
+        await see(page, "Later school days")
+        await wait_until_cached(page)
+        line.is_slow = True
+        await tap(page, "Later school days")
+        await see(page, "Page 1 of 26")
+        await expect(page.get_by_role("article")).to_have_count(POSTS_PER_PAGE)
+        await check_width(page)
 
-            card = page.locator(f"#post{first}")
-            await expect(card).to_contain_text("<b>No.</b>")
-            await card.get_by_text("Reply", exact=True).click()
-            await card.get_by_role("textbox").fill("Buses can change.")
-            await page.get_by_label("Write a post").fill("Yes, for our sleep.")
-            await check_width(page)
-            await eventually(lambda: page.evaluate(HAS_TWO_AUTOSAVES, str(topic)))
-            address = page.url
-            await page.close()
-            page = await phone.new_page()
-            await page.goto(address)
-            card = page.locator(f"#post{first}")
-            await expect(card.get_by_role("textbox")).to_have_value("Buses can change.")
-            await card.get_by_role("button", name="Post", exact=True).click()
-            reply = page.locator("article.reply")
-            await expect(reply).to_be_focused()
-            await expect(reply).to_be_in_viewport()
-            await reply.get_by_text("Edit", exact=True).click()
-            await reply.get_by_role("textbox").fill("Bus times can change.")
-            await reply.get_by_role("button", name="Save").click()
-            await expect(reply).to_contain_text("(edited)")
-            await expect(reply.get_by_role("textbox")).to_be_hidden()
-            await card.locator("summary", has_text="Report post").click()
-            await check_width(page)
-            await card.get_by_role("button", name="Report post", exact=True).click()
-            await expect(card).to_contain_text("You reported this")
-            reported, edited, *_others = (await load_discussion(staff, assignment=topic)).posts
-            assert (reported.row.reporters, edited.text) == ((student.person.name,), "Bus times can change.")
+        card = page.locator(f"#post{first}")
+        await expect(card).to_contain_text("<b>No.</b>")
+        await card.get_by_text("Reply", exact=True).click()
+        await card.get_by_role("textbox").fill("Buses can change.")
+        await page.get_by_label("Write a post").fill("Yes, for our sleep.")
+        await check_width(page)
+        await eventually(lambda: page.evaluate(HAS_TWO_AUTOSAVES, str(topic)))
+        address = page.url
+        await page.close()
+        page = await phone.new_page()
+        await page.goto(address)
+        card = page.locator(f"#post{first}")
+        await expect(card.get_by_role("textbox")).to_have_value("Buses can change.")
+        await card.get_by_role("button", name="Post", exact=True).click()
+        reply = page.locator("article.reply")
+        await expect(reply).to_be_focused()
+        await expect(reply).to_be_in_viewport()
+        await reply.get_by_text("Edit", exact=True).click()
+        await reply.get_by_role("textbox").fill("Bus times can change.")
+        await reply.get_by_role("button", name="Save").click()
+        await expect(reply).to_contain_text("(edited)")
+        await expect(reply.get_by_role("textbox")).to_be_hidden()
+        await card.locator("summary", has_text="Report post").click()
+        await check_width(page)
+        await card.get_by_role("button", name="Report post", exact=True).click()
+        await expect(card).to_contain_text("You reported this")
+        reported, edited, *_others = (await load_discussion(staff, assignment=topic)).posts
+        assert (reported.row.reporters, edited.text) == ((student.person.name,), "Bus times can change.")
 
-            await page.locator("form.card").get_by_role("button", name="Post").click()
-            await see(page, "Page 26 of 26")
-            own = page.locator("article.own")
-            await expect(own).to_contain_text("Yes, for our sleep.")
-            await tap(page, "Previous page")
-            await see(page, "Page 25 of 26")
-            await check_width(page)
-            await tap(page, "To do")
-            mine = (await load_discussion(classmate, assignment=topic, page=25)).posts[-1]
-            await post(classmate, topic, "I agree now.", mine.row.post)
-            await tap(page, "replied to your post")
-            await expect(reply).to_contain_text("I agree now.")
-            await expect(reply).to_be_in_viewport()
-            await eventually(has_read_replies)
-            await expect(reply).to_contain_text("New reply")
-            await check_width(page)
-
-    asyncio.run(scenario())
+        await page.locator("form.card").get_by_role("button", name="Post").click()
+        await see(page, "Page 26 of 26")
+        own = page.locator("article.own")
+        await expect(own).to_contain_text("Yes, for our sleep.")
+        await tap(page, "Previous page")
+        await see(page, "Page 25 of 26")
+        await check_width(page)
+        await tap(page, "To do")
+        mine = (await load_discussion(classmate, assignment=topic, page=25)).posts[-1]
+        await post(classmate, topic, "I agree now.", mine.row.post)
+        await tap(page, "replied to your post")
+        await expect(reply).to_contain_text("I agree now.")
+        await expect(reply).to_be_in_viewport()
+        await eventually(has_read_replies)
+        await expect(reply).to_contain_text("New reply")
+        await check_width(page)

@@ -1,6 +1,5 @@
 """Which images and attachments a device keeps, and when it downloads and deletes them."""
 
-import asyncio
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from lms_desktop.web.file_cache import MAX_CACHE_BYTES, FileCache, FileListing, 
 from lms_desktop.web.screens import shell
 from lms_desktop.web.screens.files import FileReader, FilesAddress, Origin
 from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.web.phone import MemoryStorage, Phone, with_phone
@@ -153,30 +153,26 @@ def test_a_full_device_does_not_repeat_downloads_and_says_so(classroom: Classroo
     with_phone(classroom, scenario)
 
 
-def test_the_oldest_files_are_evicted() -> None:
-    async def scenario() -> None:
-        cache = FileCache(MemoryStorage(), has_access)
-        data = bytes(MAX_CACHE_BYTES // 4)
-        for name in "abcdee":
-            await cache.save("item", name, data)
-        assert await cache.names("item") == set("bcde")
-
-    asyncio.run(scenario())
+@async_test
+async def test_the_oldest_files_are_evicted() -> None:
+    cache = FileCache(MemoryStorage(), has_access)
+    data = bytes(MAX_CACHE_BYTES // 4)
+    for name in "abcdee":
+        await cache.save("item", name, data)
+    assert await cache.names("item") == set("bcde")
 
 
-def test_a_file_that_staff_removed_is_deleted() -> None:
+@async_test
+async def test_a_file_that_staff_removed_is_deleted() -> None:
     tasks = FileEntry("tasks.txt", 1, b"t" * 32)
     answers = FileEntry("answers.txt", 1, b"a" * 32)
 
-    async def scenario() -> None:
-        cache = FileCache(MemoryStorage(), has_access)
-        for file in (tasks, answers):
-            await cache.save("item", attachment_name(file), b"x")
-        await cache.save_listing("item", FileListing(FileSet(bytes(32), (tasks,))))
-        assert await cache.load("item", attachment_name(tasks)) == b"x"
-        assert await cache.load("item", attachment_name(answers)) is None
-
-    asyncio.run(scenario())
+    cache = FileCache(MemoryStorage(), has_access)
+    for file in (tasks, answers):
+        await cache.save("item", attachment_name(file), b"x")
+    await cache.save_listing("item", FileListing(FileSet(bytes(32), (tasks,))))
+    assert await cache.load("item", attachment_name(tasks)) == b"x"
+    assert await cache.load("item", attachment_name(answers)) is None
 
 
 class SingleValueStorage(MemoryStorage):
@@ -185,12 +181,10 @@ class SingleValueStorage(MemoryStorage):
         await super().write(changes)
 
 
-def test_stored_files_make_room_for_the_students_work() -> None:
-    async def scenario() -> None:
-        storage = SingleValueStorage()
-        cache = FileCache(storage, has_access)
-        await cache.save("item", "worksheet", b"Questions")
-        await WorkStorage(storage, cache).write({"draft": b"Answers"})
-        assert storage == {"draft": b"Answers"}
-
-    asyncio.run(scenario())
+@async_test
+async def test_stored_files_make_room_for_the_students_work() -> None:
+    storage = SingleValueStorage()
+    cache = FileCache(storage, has_access)
+    await cache.save("item", "worksheet", b"Questions")
+    await WorkStorage(storage, cache).write({"draft": b"Answers"})
+    assert storage == {"draft": b"Answers"}

@@ -1,6 +1,5 @@
 """The page in the browser's language and the course's direction, in Chromium on a 390x844 screen."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.files.arabic import PAGE, TITLE
 from tests.web.chromium import open_phone, tap, wait_until_cached
 
@@ -45,39 +45,37 @@ async def assert_from_the_left(page: Page, *words: str) -> None:
         pytest.param("hi-IN", "hi", "ltr", marks=pytest.mark.slow),
     ],
 )
-def test_an_arabic_course_in_the_language_of_the_browser(
+@async_test
+async def test_an_arabic_course_in_the_language_of_the_browser(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path, locale: str, language: str, direction: str
 ) -> None:
     staff = classroom.instructor
 
-    async def run() -> None:
-        row = await get_course(staff, classroom.course)
-        content = replace(row.content, title=TITLE, locale="ar_EG")
-        await edit_course(staff, course=row.course, replaces=row.revision, content=content)
-        homework = Assignment("الخلية", PAGE, None, NO_DUE_DATE, staff.zone, 100)
-        await add_assignment(staff, course=row.course, content=homework, paths=[])
-        await enable_gateway(classroom.admin, gateway.url)
-        pairing = await offer_pairing(classroom.students[0], label="Phone")
-        async with open_phone(tmp_path / "profile", locale=locale) as phone:
-            page = await phone.new_page()
-            await page.goto(pairing.url)
-            await expect(page.locator("html")).to_have_attribute("lang", language)
-            await expect(page.locator("html")).to_have_attribute("dir", direction)
-            await tap(page, homework.title)
-            await expect(page.locator(".prose")).to_contain_text("DNA")
-            await assert_from_the_left(page, "الحمض", "DNA")
-            await assert_from_the_left(page, "The", "cell", "alive", "ترجم")
-            await assert_from_the_left(page, "3", "5", "-2", "احسب")
-            await assert_from_the_left(page, "Wholly", "الوظيفة", "العضو")
-            await assert_from_the_left(page, "print", "مرحبا")
-            assert await page.evaluate("document.documentElement.scrollWidth") <= 390
-            assert await page.locator("nav a").evaluate_all(
-                "(tabs) => tabs.every((tab) => tab.scrollWidth <= tab.clientWidth)"
-            ), "the labels of tabs do not overlap"
-            await wait_until_cached(page)
-            assert await page.evaluate(CACHED_PACKS) == [language.replace("-", "_")]
-
-    asyncio.run(run())
+    row = await get_course(staff, classroom.course)
+    content = replace(row.content, title=TITLE, locale="ar_EG")
+    await edit_course(staff, course=row.course, replaces=row.revision, content=content)
+    homework = Assignment("الخلية", PAGE, None, NO_DUE_DATE, staff.zone, 100)
+    await add_assignment(staff, course=row.course, content=homework, paths=[])
+    await enable_gateway(classroom.admin, gateway.url)
+    pairing = await offer_pairing(classroom.students[0], label="Phone")
+    async with open_phone(tmp_path / "profile", locale=locale) as phone:
+        page = await phone.new_page()
+        await page.goto(pairing.url)
+        await expect(page.locator("html")).to_have_attribute("lang", language)
+        await expect(page.locator("html")).to_have_attribute("dir", direction)
+        await tap(page, homework.title)
+        await expect(page.locator(".prose")).to_contain_text("DNA")
+        await assert_from_the_left(page, "الحمض", "DNA")
+        await assert_from_the_left(page, "The", "cell", "alive", "ترجم")
+        await assert_from_the_left(page, "3", "5", "-2", "احسب")
+        await assert_from_the_left(page, "Wholly", "الوظيفة", "العضو")
+        await assert_from_the_left(page, "print", "مرحبا")
+        assert await page.evaluate("document.documentElement.scrollWidth") <= 390
+        assert await page.locator("nav a").evaluate_all(
+            "(tabs) => tabs.every((tab) => tab.scrollWidth <= tab.clientWidth)"
+        ), "the labels of tabs do not overlap"
+        await wait_until_cached(page)
+        assert await page.evaluate(CACHED_PACKS) == [language.replace("-", "_")]
 
 
 def test_the_common_download_has_no_other_language(site: Path) -> None:

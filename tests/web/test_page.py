@@ -24,6 +24,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap
@@ -121,48 +122,46 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
         asyncio.run(run())
 
 
-def test_the_page_explains_outages_and_pairing_in_french(
+@async_test
+async def test_the_page_explains_outages_and_pairing_in_french(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     staff, student = classroom.instructor, classroom.students[0]
     essay = Assignment("Récit", "", None, NO_DUE_DATE, staff.zone, 100, submission_type=SubmissionType.TEXT)
 
-    async def run() -> None:
-        await course.add_assignment(
-            staff, course=classroom.course, content=essay, paths=[resource("courses", "reefs.pdf")]
-        )
-        await enable_gateway(classroom.admin, gateway.url)
-        pairing = await offer_pairing(student, label="Phone")
-        async with open_phone(tmp_path / "profile", locale="fr-FR") as phone:
-            page = await phone.new_page()
+    await course.add_assignment(
+        staff, course=classroom.course, content=essay, paths=[resource("courses", "reefs.pdf")]
+    )
+    await enable_gateway(classroom.admin, gateway.url)
+    pairing = await offer_pairing(student, label="Phone")
+    async with open_phone(tmp_path / "profile", locale="fr-FR") as phone:
+        page = await phone.new_page()
 
-            async def pair() -> None:
-                await see(page, "Si les données du navigateur ont été effacées")
-                await expect(page.locator("[aria-busy], #screen .warning")).to_have_count(0)
-                await page.get_by_role("textbox").fill(pairing.url)
-                await page.keyboard.press("Enter")
+        async def pair() -> None:
+            await see(page, "Si les données du navigateur ont été effacées")
+            await expect(page.locator("[aria-busy], #screen .warning")).to_have_count(0)
+            await page.get_by_role("textbox").fill(pairing.url)
+            await page.keyboard.press("Enter")
 
-            await page.goto(gateway.url)
-            await pair()
-            await expect(page.locator("html")).to_have_attribute("lang", "fr")
-            await tap(page, "Récit")
-            await expect(page.get_by_role("heading", name="Récit")).to_be_focused()
-            await page.get_by_role("textbox").fill("Un été")
-            await tap(page, "reefs.pdf")
-            await expect(page.get_by_role("group", name="Page 1")).to_contain_text("reef")
-            await page.go_back()
-            await expect(page.get_by_role("textbox")).to_have_value("Un été")
+        await page.goto(gateway.url)
+        await pair()
+        await expect(page.locator("html")).to_have_attribute("lang", "fr")
+        await tap(page, "Récit")
+        await expect(page.get_by_role("heading", name="Récit")).to_be_focused()
+        await page.get_by_role("textbox").fill("Un été")
+        await tap(page, "reefs.pdf")
+        await expect(page.get_by_role("group", name="Page 1")).to_contain_text("reef")
+        await page.go_back()
+        await expect(page.get_by_role("textbox")).to_have_value("Un été")
 
-            gateway.kill()
-            await expect(page.locator("#age")).to_contain_text("Hors ligne")
-            await tap(page, "Remettre")
-            await see(page, "Non remis Votre travail est enregistré sur cet appareil")
-            gateway.start()
-            await see(page, "Version 1")
-            await expect(page.locator("#screen")).not_to_contain_text("Non remis")
+        gateway.kill()
+        await expect(page.locator("#age")).to_contain_text("Hors ligne")
+        await tap(page, "Remettre")
+        await see(page, "Non remis Votre travail est enregistré sur cet appareil")
+        gateway.start()
+        await see(page, "Version 1")
+        await expect(page.locator("#screen")).not_to_contain_text("Non remis")
 
-            await revoke_device(student, pairing.device)
-            await pair()
-            await expect(page.get_by_role("alert")).to_contain_text("a déjà servi")
-
-    asyncio.run(run())
+        await revoke_device(student, pairing.device)
+        await pair()
+        await expect(page.get_by_role("alert")).to_contain_text("a déjà servi")

@@ -13,6 +13,7 @@ from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
@@ -29,46 +30,42 @@ async def submit(page: Page, assignment: int, name: str, text: str) -> None:
     await page.evaluate(script, [str(assignment), name, text])
 
 
-def test_a_phone_survives_outages_and_explains_cleared_storage(
+@async_test
+async def test_a_phone_survives_outages_and_explains_cleared_storage(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        await enable_gateway(classroom.admin, gateway.url)
-        student, second = classroom.students[0], await new_assignment(classroom)
-        link = (await offer_pairing(classroom.students[0], label="Phone")).url
-        async with open_phone(tmp_path) as phone:
-            page = await phone.new_page()
-            await page.goto(link)
-            await wait_for_status(page, "online")
-            assert "pair=" not in page.url
-            await wait_until_cached(page)
-            gateway.kill()
-            await wait_for_status(page, "offline")
-            await submit(page, classroom.assignment, "essay.txt", "Light")
-        async with open_phone(tmp_path) as phone:
-            page = await phone.new_page()
-            await page.goto(gateway.url)
-            await wait_for_status(page, "offline")
-            await expect(page.locator("#screen")).to_contain_text("Not submitted")
-            # If visits shared random numbers through the snapshot, this would get the first one's ID.
-            await submit(page, second, "report.pdf", "%PDF-1.7 cut short")
-            gateway.start()
-            await expect(page.locator("#screen")).to_contain_text("The PDF is incomplete")
-            arguments = classroom.assignment, student.person.number, ()
-            (version,) = await eventually(lambda: student.query(list_submission_versions, *arguments))
-            work = await open_own_submission(student, version=version)
-            assert await work.read(work.files[0]) == b"Light"
+    await enable_gateway(classroom.admin, gateway.url)
+    student, second = classroom.students[0], await new_assignment(classroom)
+    link = (await offer_pairing(classroom.students[0], label="Phone")).url
+    async with open_phone(tmp_path) as phone:
+        page = await phone.new_page()
+        await page.goto(link)
+        await wait_for_status(page, "online")
+        assert "pair=" not in page.url
+        await wait_until_cached(page)
+        gateway.kill()
+        await wait_for_status(page, "offline")
+        await submit(page, classroom.assignment, "essay.txt", "Light")
+    async with open_phone(tmp_path) as phone:
+        page = await phone.new_page()
+        await page.goto(gateway.url)
+        await wait_for_status(page, "offline")
+        await expect(page.locator("#screen")).to_contain_text("Not submitted")
+        # If visits shared random numbers through the snapshot, this would get the first one's ID.
+        await submit(page, second, "report.pdf", "%PDF-1.7 cut short")
+        gateway.start()
+        await expect(page.locator("#screen")).to_contain_text("The PDF is incomplete")
+        arguments = classroom.assignment, student.person.number, ()
+        (version,) = await eventually(lambda: student.query(list_submission_versions, *arguments))
+        work = await open_own_submission(student, version=version)
+        assert await work.read(work.files[0]) == b"Light"
 
-            tools = await phone.new_cdp_session(page)
-            await tools.send(
-                "Storage.clearDataForOrigin", {"origin": gateway.url, "storageTypes": "indexeddb"}
-            )
-            await page.reload()
-            assert "pair it again" in (await wait_for_status(page, "unpaired"))["hint"]
-            await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
-            await wait_for_status(page, "online")
-
-    asyncio.run(scenario())
+        tools = await phone.new_cdp_session(page)
+        await tools.send("Storage.clearDataForOrigin", {"origin": gateway.url, "storageTypes": "indexeddb"})
+        await page.reload()
+        assert "pair it again" in (await wait_for_status(page, "unpaired"))["hint"]
+        await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
+        await wait_for_status(page, "online")
 
 
 async def install_update(page: Page) -> bool:
@@ -84,35 +81,31 @@ async def install_update(page: Page) -> bool:
     return bool(await asyncio.wait_for(page.evaluate(script), WAIT_S))
 
 
-def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
+@async_test
+async def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     export_site(folder := tmp_path / "export", "http://127.0.0.1:1")
 
-    async def scenario() -> None:
-        async with static_host(folder) as host, open_phone(tmp_path / "profile", locale="fr-CA") as phone:
-            machine = (await classroom.admin.link.hello()).machine
-            await save_access_settings(
-                classroom.admin, AccessSettings(True, gateway.url, machine, page_url=host)
-            )
-            page = await phone.new_page()
-            await page.goto(host)
-            assert "navigateur" in (await wait_for_status(page, "unpaired"))["message"]
-            await wait_until_cached(page)
-            await page.reload()  # now the service worker controls it
-            await wait_for_status(page, "unpaired")
+    async with static_host(folder) as host, open_phone(tmp_path / "profile", locale="fr-CA") as phone:
+        machine = (await classroom.admin.link.hello()).machine
+        await save_access_settings(classroom.admin, AccessSettings(True, gateway.url, machine, page_url=host))
+        page = await phone.new_page()
+        await page.goto(host)
+        assert "navigateur" in (await wait_for_status(page, "unpaired"))["message"]
+        await wait_until_cached(page)
+        await page.reload()  # now the service worker controls it
+        await wait_for_status(page, "unpaired")
 
-            await page.evaluate("void (window.firstRelease = navigator.serviceWorker.controller)")
-            old = (folder / "config.js").read_bytes()
-            export_site(folder, gateway.url)
-            new = (folder / "config.js").read_bytes()
-            (folder / "config.js").write_bytes(old)
-            assert not await install_update(page)
-            (folder / "config.js").write_bytes(new)
-            await eventually(lambda: install_update(page))
+        await page.evaluate("void (window.firstRelease = navigator.serviceWorker.controller)")
+        old = (folder / "config.js").read_bytes()
+        export_site(folder, gateway.url)
+        new = (folder / "config.js").read_bytes()
+        (folder / "config.js").write_bytes(old)
+        assert not await install_update(page)
+        (folder / "config.js").write_bytes(new)
+        await eventually(lambda: install_update(page))
 
-            tab = await phone.new_page()
-            await tab.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
-            await wait_for_status(tab, "online")
-
-    asyncio.run(scenario())
+        tab = await phone.new_page()
+        await tab.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
+        await wait_for_status(tab, "online")

@@ -1,6 +1,5 @@
 """What a device keeps of its screens, and when it deletes them."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from lms_desktop.web.elements import Element, card, h, screen, storable
 from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import DAY_MS, Classroom
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
@@ -48,18 +48,16 @@ def test_only_what_is_marked_is_copied() -> None:
     assert b"Secret" not in msgspec.json.encode(copy)
 
 
-def test_the_cache_drops_its_oldest_and_oversized_copies() -> None:
-    async def scenario() -> None:
-        cache = ScreenCache(storage := MemoryStorage())
-        for number in range(250):
-            await cache.save(f"{number:03}", h("p", "Text"), DAY_MS)
-            assert len(storage) <= screen_cache.MAX_COPIES
-        assert await cache.load("248", 3_600) is not None
-        assert await cache.load("100", 3_600) is None
-        await cache.save("249", h("p", "x" * screen_cache.MAX_COPY_BYTES), DAY_MS)
-        assert await cache.load("249", 3_600) is None
-
-    asyncio.run(scenario())
+@async_test
+async def test_the_cache_drops_its_oldest_and_oversized_copies() -> None:
+    cache = ScreenCache(storage := MemoryStorage())
+    for number in range(250):
+        await cache.save(f"{number:03}", h("p", "Text"), DAY_MS)
+        assert len(storage) <= screen_cache.MAX_COPIES
+    assert await cache.load("248", 3_600) is not None
+    assert await cache.load("100", 3_600) is None
+    await cache.save("249", h("p", "x" * screen_cache.MAX_COPY_BYTES), DAY_MS)
+    assert await cache.load("249", 3_600) is None
 
 
 def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: Path) -> None:

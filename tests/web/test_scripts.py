@@ -1,6 +1,5 @@
 """Returned tests on paper, and regrade requests, on the web page."""
 
-import asyncio
 import io
 import re
 from pathlib import Path
@@ -23,6 +22,7 @@ from lms_desktop.school.paper.scripts import Script
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.paper.quiz_scripts import find_answer
 from tests.support.paper.returned_scripts import (
     COMMENT,
@@ -188,57 +188,55 @@ def test_a_request_at_night_waits_at_school(lab: Classroom) -> None:
     with_phone(lab, scenario)
 
 
-def test_pages_are_drawn_turned_retried_and_downloaded_in_chromium(
+@async_test
+async def test_pages_are_drawn_turned_retried_and_downloaded_in_chromium(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     staff = classroom.instructor
     student = classroom.students[0]
 
-    async def run() -> None:
-        work = await add_paper_assignment(staff, classroom.course)
-        scope: dict[str, Any] = {
-            "course": classroom.course,
-            "assignment": work,
-            "student": student.person.number,
-        }
-        turned = replace(await upload_page(staff, page_jpeg(2)), quarter_turns=1)
-        lost = await upload_page(staff, page_jpeg(3))
-        wrong_key = replace(lost, image=replace(lost.image, key=bytes(32)))
-        script = await give_script(staff, **scope, pages=[page_jpeg(1), turned, wrong_key])
-        await pin_comment(staff, turned, (1_488, 2_105), **scope)  # a quarter of the way across and down
-        await release_grade(staff, work, student.person.number, 1500)
-        await enable_gateway(classroom.admin, gateway.url)
-        async with open_phone(tmp_path / "profile") as phone:
-            page = await phone.new_page()
-            await page.goto((await offer_pairing(student, label="Phone")).url)
-            await tap(page, "Your script was returned")
-            await tap(page, "View script")
-            await expect(page.locator(".scan").last.get_by_role("button", name="Try again")).to_be_visible()
-            sheet = await page.get_by_role("img", name="Page 2 of 3").bounding_box()
-            image = await page.locator(".sheet image").last.bounding_box()
-            pin = await page.locator(".sheet circle").bounding_box()
-            assert sheet is not None
-            assert pin is not None
-            assert image == pytest.approx(sheet, abs=1)
-            assert sheet["width"] > sheet["height"]
-            across = (pin["x"] + pin["width"] / 2 - sheet["x"]) / sheet["width"]
-            down = (pin["y"] + pin["height"] / 2 - sheet["y"]) / sheet["height"]
-            assert (across, down) == pytest.approx((0.75, 0.25), abs=0.01)
+    work = await add_paper_assignment(staff, classroom.course)
+    scope: dict[str, Any] = {
+        "course": classroom.course,
+        "assignment": work,
+        "student": student.person.number,
+    }
+    turned = replace(await upload_page(staff, page_jpeg(2)), quarter_turns=1)
+    lost = await upload_page(staff, page_jpeg(3))
+    wrong_key = replace(lost, image=replace(lost.image, key=bytes(32)))
+    script = await give_script(staff, **scope, pages=[page_jpeg(1), turned, wrong_key])
+    await pin_comment(staff, turned, (1_488, 2_105), **scope)  # a quarter of the way across and down
+    await release_grade(staff, work, student.person.number, 1500)
+    await enable_gateway(classroom.admin, gateway.url)
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(student, label="Phone")).url)
+        await tap(page, "Your script was returned")
+        await tap(page, "View script")
+        await expect(page.locator(".scan").last.get_by_role("button", name="Try again")).to_be_visible()
+        sheet = await page.get_by_role("img", name="Page 2 of 3").bounding_box()
+        image = await page.locator(".sheet image").last.bounding_box()
+        pin = await page.locator(".sheet circle").bounding_box()
+        assert sheet is not None
+        assert pin is not None
+        assert image == pytest.approx(sheet, abs=1)
+        assert sheet["width"] > sheet["height"]
+        across = (pin["x"] + pin["width"] / 2 - sheet["x"]) / sheet["width"]
+        down = (pin["y"] + pin["height"] / 2 - sheet["y"]) / sheet["height"]
+        assert (across, down) == pytest.approx((0.75, 0.25), abs=0.01)
 
-            await give_script(staff, **scope, pages=[*script.pages[:2], lost])
-            await release_with_grades(
-                staff, course=classroom.course, assignment=work, students=[student.person.number]
-            )
-            await expect(page.locator(".sheet")).to_have_count(3)
-            async with page.expect_download() as download:
-                await tap(page, "Download PDF")
-            pdf = pypdf.PdfReader(io.BytesIO((await (await download.value).path()).read_bytes()))
-            assert [each.mediabox.width > each.mediabox.height for each in pdf.pages] == [False, True, False]
+        await give_script(staff, **scope, pages=[*script.pages[:2], lost])
+        await release_with_grades(
+            staff, course=classroom.course, assignment=work, students=[student.person.number]
+        )
+        await expect(page.locator(".sheet")).to_have_count(3)
+        async with page.expect_download() as download:
+            await tap(page, "Download PDF")
+        pdf = pypdf.PdfReader(io.BytesIO((await (await download.value).path()).read_bytes()))
+        assert [each.mediabox.width > each.mediabox.height for each in pdf.pages] == [False, True, False]
 
-            await tap(page, "Back")
-            await tap(page, "Request a regrade")
-            await page.get_by_label("Reason").fill("Page 3 was not marked.")
-            await tap(page, "Send")
-            await see(page, "WaitingPage 3 was not marked.")
-
-    asyncio.run(run())
+        await tap(page, "Back")
+        await tap(page, "Request a regrade")
+        await page.get_by_label("Reason").fill("Page 3 was not marked.")
+        await tap(page, "Send")
+        await see(page, "WaitingPage 3 was not marked.")

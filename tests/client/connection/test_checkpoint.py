@@ -12,6 +12,7 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.outcomes import Outcome
+from tests.support.async_tests import async_test
 from tests.support.machines.checkpoints import CLUSTER_ID, FakeNode, checkpoints_for
 
 
@@ -59,25 +60,23 @@ def test_later_epoch_wins_even_if_shorter(tmp_path: Path) -> None:
     assert check_ledger(FakeNode(12), tmp_path) is LedgerState.BEHIND
 
 
-def test_rejected_checkpoint_applies_only_to_its_epoch(tmp_path: Path) -> None:
+@async_test
+async def test_rejected_checkpoint_applies_only_to_its_epoch(tmp_path: Path) -> None:
     key = (1, bytes(16), 0, Checkpoint.KIND)
     rejected = OutboxItem(*key, "", ItemState.REJECTED, 0, Outcome.HEAD_MISMATCH, 9, 0, (), (), None, ())
 
-    async def main() -> None:
-        node = FakeNode(9)
-        checkpoints = checkpoints_for(node, tmp_path)
-        await checkpoints.check()
-        assert await checkpoints.position_to_sign(0) == checkpoints.highest_seen
-        checkpoints.record_outcome(rejected)
-        assert await checkpoints.check() is LedgerState.DIVERGED
-        assert "does not match the school network" in checkpoints.warning()
-        node.epoch, node.length = 2, 4
-        assert await checkpoints.check() is LedgerState.CURRENT, "a new epoch has started"
-        assert not checkpoints.warning()
-        checkpoints.record_outcome(rejected)
-        assert checkpoints.state is LedgerState.CURRENT, "the checkpoint is from the previous epoch"
-
-    asyncio.run(main())
+    node = FakeNode(9)
+    checkpoints = checkpoints_for(node, tmp_path)
+    await checkpoints.check()
+    assert await checkpoints.position_to_sign(0) == checkpoints.highest_seen
+    checkpoints.record_outcome(rejected)
+    assert await checkpoints.check() is LedgerState.DIVERGED
+    assert "does not match the school network" in checkpoints.warning()
+    node.epoch, node.length = 2, 4
+    assert await checkpoints.check() is LedgerState.CURRENT, "a new epoch has started"
+    assert not checkpoints.warning()
+    checkpoints.record_outcome(rejected)
+    assert checkpoints.state is LedgerState.CURRENT, "the checkpoint is from the previous epoch"
 
 
 def test_corrupt_checkpoint_file_is_ignored(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from lms_desktop.protocol.local import MAX_REPLY_BYTES, VERSION, Changed, GetSta
 from lms_desktop.protocol.rpc import MAX_ENCRYPTED_BYTES, MAX_MESSAGE_BYTES, encode_call, encode_reply
 from lms_desktop.school.outcomes import Changes
 from tests.client.stub_node import Echo, Exit, Publish, Reject, Wait, Zeros
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 ROOT = Path(__file__).parents[3]
@@ -60,43 +61,39 @@ def server(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
 
 
 @pytest.mark.usefixtures("server")
-def test_calls_events_and_errors(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with connect(tmp_path) as (link, events):
-            await link.hello(timeout_s=TIMEOUT_S)
-            assert await link.call(Echo(b"three")) == b"three"
-            assert await link.call(Echo(bytes(1_500_000))) == bytes(1_500_000)
-            assert (await link.hello()).version == "9.9"
-            with pytest.raises(NodeRequestError, match="no space") as caught:
-                await link.call(Reject())
-            assert caught.value.code == "no_space"
-            with pytest.raises(NodeRequestError) as caught:
-                await link.call(GetStatus())
-            assert caught.value.code == "unknown_request"
-            await eventually(lambda: link.connected)
-            await link.call(Publish())
-            await eventually(lambda: Changed(Changes.MATERIALS, 17) in events)
-            assert events[0] == ConnectionChanged(connected=True)
-
-    asyncio.run(run())
+@async_test
+async def test_calls_events_and_errors(tmp_path: Path) -> None:
+    async with connect(tmp_path) as (link, events):
+        await link.hello(timeout_s=TIMEOUT_S)
+        assert await link.call(Echo(b"three")) == b"three"
+        assert await link.call(Echo(bytes(1_500_000))) == bytes(1_500_000)
+        assert (await link.hello()).version == "9.9"
+        with pytest.raises(NodeRequestError, match="no space") as caught:
+            await link.call(Reject())
+        assert caught.value.code == "no_space"
+        with pytest.raises(NodeRequestError) as caught:
+            await link.call(GetStatus())
+        assert caught.value.code == "unknown_request"
+        await eventually(lambda: link.connected)
+        await link.call(Publish())
+        await eventually(lambda: Changed(Changes.MATERIALS, 17) in events)
+        assert events[0] == ConnectionChanged(connected=True)
 
 
 @pytest.mark.usefixtures("server")
-def test_largest_request_and_response_are_delivered(tmp_path: Path) -> None:
+@async_test
+async def test_largest_request_and_response_are_delivered(tmp_path: Path) -> None:
     probe = bytes(100_000)
     largest_payload = bytes(MAX_MESSAGE_BYTES - len(VERSION + encode_call(9, Echo(probe))) + len(probe))
     largest_response = MAX_REPLY_BYTES - len(encode_reply(9, probe)) + len(probe)
 
-    async def run() -> None:
-        async with connect(tmp_path) as (link, events):
-            assert await link.call(Echo(largest_payload), timeout_s=TIMEOUT_S) == largest_payload
-            assert await link.call(Zeros(largest_response), timeout_s=TIMEOUT_S) == bytes(largest_response)
-            with pytest.raises(NodeRequestError) as caught:
-                await link.call(Zeros(largest_response + 1), timeout_s=TIMEOUT_S)
-            assert caught.value.code == "too_large"
-            assert ConnectionChanged(connected=False) not in events
-
-    asyncio.run(run())
+    async with connect(tmp_path) as (link, events):
+        assert await link.call(Echo(largest_payload), timeout_s=TIMEOUT_S) == largest_payload
+        assert await link.call(Zeros(largest_response), timeout_s=TIMEOUT_S) == bytes(largest_response)
+        with pytest.raises(NodeRequestError) as caught:
+            await link.call(Zeros(largest_response + 1), timeout_s=TIMEOUT_S)
+        assert caught.value.code == "too_large"
+        assert ConnectionChanged(connected=False) not in events
 
 
 def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
@@ -165,20 +162,21 @@ def test_response_sent_before_node_exit_reaches_a_busy_client(
 
 
 @pytest.mark.usefixtures("server")
-def test_decoding_error_propagates_to_the_caller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            await link.hello(timeout_s=TIMEOUT_S)
-            monkeypatch.setattr(
-                "lms_desktop.client.connection.link.decode_response", lambda request, answer: 1 // 0
-            )
-            with pytest.raises(ZeroDivisionError):
-                await link.call(Echo())
+@async_test
+async def test_decoding_error_propagates_to_the_caller(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with connect(tmp_path) as (link, _):
+        await link.hello(timeout_s=TIMEOUT_S)
+        monkeypatch.setattr(
+            "lms_desktop.client.connection.link.decode_response", lambda request, answer: 1 // 0
+        )
+        with pytest.raises(ZeroDivisionError):
+            await link.call(Echo())
 
-    asyncio.run(run())
 
-
-def test_cancelled_call_is_released_before_its_timeout(tmp_path: Path) -> None:
+@async_test
+async def test_cancelled_call_is_released_before_its_timeout(tmp_path: Path) -> None:
     request = Echo(b"a part of a large file")
     refcount = sys.getrefcount(request)
 
@@ -186,58 +184,51 @@ def test_cancelled_call_is_released_before_its_timeout(tmp_path: Path) -> None:
         gc.collect()
         return sys.getrefcount(request) == refcount
 
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(link.call(request, timeout_s=10 * TIMEOUT_S), 0.01)
-            await eventually(is_released)
-
-    asyncio.run(run())
+    async with connect(tmp_path) as (link, _):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(link.call(request, timeout_s=10 * TIMEOUT_S), 0.01)
+        await eventually(is_released)
 
 
-def test_absent_node_is_reported_after_the_timeout(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            with pytest.raises(NodeUnreachableError, match="not responding") as caught:
-                await link.call(Echo(), timeout_s=0.2)
-            assert caught.value.hint
-            late = start_server(tmp_path)
-            try:
-                assert await link.call(Echo(b"now"), timeout_s=TIMEOUT_S) == b"now"
-            finally:
-                kill_server(late)
-
-    asyncio.run(run())
+@async_test
+async def test_absent_node_is_reported_after_the_timeout(tmp_path: Path) -> None:
+    async with connect(tmp_path) as (link, _):
+        with pytest.raises(NodeUnreachableError, match="not responding") as caught:
+            await link.call(Echo(), timeout_s=0.2)
+        assert caught.value.hint
+        late = start_server(tmp_path)
+        try:
+            assert await link.call(Echo(b"now"), timeout_s=TIMEOUT_S) == b"now"
+        finally:
+            kill_server(late)
 
 
-def test_stale_link_file_does_not_count_as_connected(tmp_path: Path) -> None:
+@async_test
+async def test_stale_link_file_does_not_count_as_connected(tmp_path: Path) -> None:
     server = start_server(tmp_path)
 
-    async def run() -> None:
-        await eventually((tmp_path / "link.json").exists)
-        kill_server(server)
-        async with connect(tmp_path) as (link, events):
-            with pytest.raises(NodeUnreachableError):
-                await link.call(Echo(), timeout_s=0.5)
-            assert events == []
-
-    asyncio.run(run())
+    await eventually((tmp_path / "link.json").exists)
+    kill_server(server)
+    async with connect(tmp_path) as (link, events):
+        with pytest.raises(NodeUnreachableError):
+            await link.call(Echo(), timeout_s=0.5)
+        assert events == []
 
 
-def test_hung_node_is_retried_until_it_responds(tmp_path: Path, server: subprocess.Popen[bytes]) -> None:
+@async_test
+async def test_hung_node_is_retried_until_it_responds(
+    tmp_path: Path, server: subprocess.Popen[bytes]
+) -> None:
     hanging = psutil.Process(server.pid)
 
-    async def run() -> None:
-        await eventually((tmp_path / "link.json").exists)
-        hanging.suspend()
-        async with connect(tmp_path, ClientTimeouts(handshake_s=0.1)) as (link, _):
-            with pytest.raises(NodeUnreachableError):
-                await link.call(Echo(), timeout_s=0.5)
-            link.timeouts = UNATTENDED
-            hanging.resume()
-            assert await link.call(Echo(b"1"), timeout_s=TIMEOUT_S) == b"1"
-
-    asyncio.run(run())
+    await eventually((tmp_path / "link.json").exists)
+    hanging.suspend()
+    async with connect(tmp_path, ClientTimeouts(handshake_s=0.1)) as (link, _):
+        with pytest.raises(NodeUnreachableError):
+            await link.call(Echo(), timeout_s=0.5)
+        link.timeouts = UNATTENDED
+        hanging.resume()
+        assert await link.call(Echo(b"1"), timeout_s=TIMEOUT_S) == b"1"
 
 
 def test_socket_options_are_the_tested_ones() -> None:
@@ -250,28 +241,24 @@ def test_socket_options_are_the_tested_ones() -> None:
     }
 
 
-def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -> None:
+@async_test
+async def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -> None:
     address = {"port": 1, "public": "a" * 40, "pid": 1, "protocol": [3, 4]}
     (tmp_path / "link.json").write_text(json.dumps(address))
 
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            with pytest.raises(IncompatibleNodeError, match="app is out of date") as caught:
-                await link.call(Echo(), timeout_s=TIMEOUT_S)
-            assert "Update the app" in caught.value.hint
-
-    asyncio.run(run())
+    async with connect(tmp_path) as (link, _):
+        with pytest.raises(IncompatibleNodeError, match="app is out of date") as caught:
+            await link.call(Echo(), timeout_s=TIMEOUT_S)
+        assert "Update the app" in caught.value.hint
 
 
-def test_closing_the_client_fails_pending_calls(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            call = asyncio.create_task(link.call(Echo(), timeout_s=TIMEOUT_S))
-            await asyncio.sleep(0)
-            await asyncio.to_thread(link.close)
-            with pytest.raises(NodeUnreachableError):
-                await call
-            with pytest.raises(NodeUnreachableError):
-                await link.call(Echo())
-
-    asyncio.run(run())
+@async_test
+async def test_closing_the_client_fails_pending_calls(tmp_path: Path) -> None:
+    async with connect(tmp_path) as (link, _):
+        call = asyncio.create_task(link.call(Echo(), timeout_s=TIMEOUT_S))
+        await asyncio.sleep(0)
+        await asyncio.to_thread(link.close)
+        with pytest.raises(NodeUnreachableError):
+            await call
+        with pytest.raises(NodeUnreachableError):
+            await link.call(Echo())

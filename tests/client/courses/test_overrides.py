@@ -12,6 +12,7 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from tests.client.fake_session import FakeSession, plaintext_override
 from tests.school.world import DAY, START, Classroom
+from tests.support.async_tests import async_test
 
 UNTIL = START + 9 * DAY
 
@@ -68,11 +69,12 @@ def test_student_with_new_keys_starts_from_first_decryptable_override(class_: Cl
     world.accept(class_.ann, SubmissionWithdraw(submission, permit))
 
 
-def test_identical_concurrent_override_is_not_a_conflict(class_: Classroom) -> None:
+@async_test
+async def test_identical_concurrent_override_is_not_a_conflict(class_: Classroom) -> None:
     world, assignment = class_.world, class_.assignment
     for until in (UNTIL, UNTIL, UNTIL + DAY):
         world.accept(class_.instructor, plaintext_override(assignment, class_.ann, until=until))
-    (row,) = asyncio.run(list_override_conflicts(cast(Any, FakeSession(world, class_.instructor))))
+    (row,) = await list_override_conflicts(cast(Any, FakeSession(world, class_.instructor)))
     assert (row.name, row.title, row.course_title, row.current_author) == (
         "Ann Lee",
         "Essay",

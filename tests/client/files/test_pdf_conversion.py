@@ -18,6 +18,7 @@ from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.documents import pdf_converter
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.client import pdfs
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 SCRIPTS = "Hello World\nΩμέγα\nЖивёт\nשלום עולם\nمرحبا"
@@ -223,27 +224,24 @@ def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
     [ResourceLimits(0.0, 1 << 40, poll_s=0.001), ResourceLimits(60.0, 1, poll_s=0.001)],
     ids=["time", "memory"],
 )
-def test_conversion_is_aborted_at_resource_limits(tmp_path: Path, limits: ResourceLimits) -> None:
+@async_test
+async def test_conversion_is_aborted_at_resource_limits(tmp_path: Path, limits: ResourceLimits) -> None:
     with pytest.raises(InvalidFileError, match="too much time or memory"):
-        asyncio.run(
-            pdf_conversion.convert_to_pdf(
-                "word " * 20_000, name="work", folder=tmp_path / "private", limits=limits
-            )
+        await pdf_conversion.convert_to_pdf(
+            "word " * 20_000, name="work", folder=tmp_path / "private", limits=limits
         )
     assert not list((tmp_path / "private").iterdir())
 
 
-def test_cancelling_stops_the_subprocess_and_leaves_no_output(tmp_path: Path) -> None:
-    async def cancel() -> None:
-        work = asyncio.create_task(
-            pdf_conversion.convert_to_pdf("word " * 39_000, name="w", folder=tmp_path / "private")
-        )
-        await eventually((tmp_path / "private").exists)  # created before the subprocess starts
-        work.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await work
-
-    asyncio.run(cancel())
+@async_test
+async def test_cancelling_stops_the_subprocess_and_leaves_no_output(tmp_path: Path) -> None:
+    work = asyncio.create_task(
+        pdf_conversion.convert_to_pdf("word " * 39_000, name="w", folder=tmp_path / "private")
+    )
+    await eventually((tmp_path / "private").exists)  # created before the subprocess starts
+    work.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await work
     assert not list((tmp_path / "private").iterdir())
 
 

@@ -14,6 +14,7 @@ from lms_desktop.system import limited_process
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.client import pdfs
 from tests.e2e.lab import sha256_of
+from tests.support.async_tests import async_test
 
 pytestmark = pytest.mark.real_subprocesses
 
@@ -140,17 +141,19 @@ def test_mixed_selection_reports_accepted_and_rejected_files(tmp_path: Path) -> 
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a file in /proc that grows while it is read")
-def test_file_modified_during_read_is_reported() -> None:
+@async_test
+async def test_file_modified_during_read_is_reported() -> None:
     with pytest.raises(InvalidFileError, match="changed while it was being read"):
-        asyncio.run(preflight.inspect_file(Path("/proc/self/maps")))
+        await preflight.inspect_file(Path("/proc/self/maps"))
 
 
-def test_previously_selected_files_are_checked_again(tmp_path: Path) -> None:
+@async_test
+async def test_previously_selected_files_are_checked_again(tmp_path: Path) -> None:
     for name in ("a.txt", "b.txt", "__init__.py"):
         (tmp_path / name).write_text("")
     (tmp_path / "a.txt").write_text("one")
     (tmp_path / "b.txt").write_text("two")
-    before = [asyncio.run(preflight.inspect_file(tmp_path / name)) for name in ("a.txt", "b.txt")]
+    before = [await preflight.inspect_file(tmp_path / name) for name in ("a.txt", "b.txt")]
     (tmp_path / "a.txt").write_text("three")
     (tmp_path / "b.txt").unlink()
     new = preflight.CandidateFile("__init__.py", tmp_path / "__init__.py")
@@ -180,11 +183,12 @@ def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pyte
     assert [result.pages for result in results if not isinstance(result, InvalidFileError)] == [1, 1, 1]
 
 
-def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
+@async_test
+async def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
     (tmp_path / "many").mkdir()
     for number in range(101):
         (tmp_path / "many" / f"{number}.txt").touch()
     with pytest.raises(InvalidInputError, match=r"You selected 101 files\. The maximum is 100"):
-        asyncio.run(preflight.inspect_all([tmp_path / "many"]))
+        await preflight.inspect_all([tmp_path / "many"])
     with pytest.raises(InvalidFileError, match="empty"):
-        asyncio.run(preflight.inspect_file(tmp_path / "many" / "1.txt"))
+        await preflight.inspect_file(tmp_path / "many" / "1.txt")

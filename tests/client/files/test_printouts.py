@@ -19,6 +19,7 @@ from lms_desktop.locales import get_locale, printout_language
 from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.wordlist import words_as_digits
+from tests.support.async_tests import async_test
 
 CODE = "abacus abode acacia academy accord acorn acre"
 INVITATION = printouts.PrintableInvitation("Zoë Αθηνά Привет", "zoe", Role.STUDENT, CODE, "Lycée Łódź")
@@ -55,10 +56,11 @@ def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
     assert "Repair the school" in " ".join(page.split())
 
 
-def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> None:
+@async_test
+async def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> None:
     text = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("SHA-256", "ab" * 32),), "Safe.")
     path = printouts.write_file(
-        tmp_path / "r.pdf", asyncio.run(printouts.render_receipt(text, machine_readable=b"\x01\x02raw"))
+        tmp_path / "r.pdf", await printouts.render_receipt(text, machine_readable=b"\x01\x02raw")
     )
     reader = PdfReader(path)
     assert reader.attachments[printouts.RECEIPT_ATTACHMENT] == [b"\x01\x02raw"]
@@ -115,8 +117,9 @@ def test_user_supplied_names_cannot_become_paths(name: str, safe: str) -> None:
 RECEIPT = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("School", "Hill School"),), "Safe.")
 
 
-def test_the_receipt_is_found_in_the_saved_pdf() -> None:
-    saved = asyncio.run(printouts.render_receipt(RECEIPT, machine_readable=b"\x9d receipt"))
+@async_test
+async def test_the_receipt_is_found_in_the_saved_pdf() -> None:
+    saved = await printouts.render_receipt(RECEIPT, machine_readable=b"\x9d receipt")
     assert printouts.extract_receipt(saved) == b"\x9d receipt"
     assert printouts.extract_receipt(b"\x9d receipt") == b"\x9d receipt"
 
@@ -160,10 +163,11 @@ def test_a_name_in_two_directions_keeps_its_order() -> None:
     assert first > middle > last
 
 
-def test_an_arabic_page_starts_on_the_right_and_keeps_numbers_in_order() -> None:
+@async_test
+async def test_an_arabic_page_starts_on_the_right_and_keeps_numbers_in_order() -> None:
     set_language("ar")
     try:
-        pdf = asyncio.run(printouts.render_grade_report([("Q", "3 / 5")], [], [], ""))
+        pdf = await printouts.render_grade_report([("Q", "3 / 5")], [], [], "")
     finally:
         set_language("en")
     label, points, maximum = _left_edges(pdf, "Q", "3", "5")

@@ -22,9 +22,11 @@ from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.people.people import Role
 from tests.client.fake_session import FakeSession, plaintext_override
 from tests.school.world import START, Classroom
+from tests.support.async_tests import async_test
 
 
-def test_cells_show_drafts_but_totals_count_released_grades() -> None:
+@async_test
+async def test_cells_show_drafts_but_totals_count_released_grades() -> None:
     class_ = Classroom()
     world, instructor, session = class_.world, class_.instructor, FakeSession(class_.world, class_.instructor)
     titles = ["Essay", "Quiz", "Map", "Play", "Song"]
@@ -33,7 +35,7 @@ def test_cells_show_drafts_but_totals_count_released_grades() -> None:
     ]
     drafts = [world.draft_grade(instructor, assignment, class_.ann) for assignment in assignments]
     world.release_grades(instructor, assignments[0], drafts[0])
-    book = asyncio.run(load_gradebook(cast(Any, session), course=class_.course))
+    book = await load_gradebook(cast(Any, session), course=class_.course)
     assert [column.title for column in book.items] == titles
     ann, bo = book.lines
     assert [cell.latest.points for cell in ann.cells[:-1]] == [500] * 5
@@ -59,8 +61,9 @@ async def load_in_steps() -> list[int]:
     return counts
 
 
-def test_only_requested_cells_are_decrypted_and_each_only_once() -> None:
-    assert asyncio.run(load_in_steps()) == [1, 2, 4, 4]
+@async_test
+async def test_only_requested_cells_are_decrypted_and_each_only_once() -> None:
+    assert await load_in_steps() == [1, 2, 4, 4]
 
 
 DUE = START + 3 * DAY

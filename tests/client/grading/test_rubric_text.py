@@ -1,6 +1,5 @@
 """Importing and exporting rubrics."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -19,15 +18,17 @@ from lms_desktop.assessment.rubrics import (
 )
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.grading.rubrics.rubric_text import export_rubric, format_rubric, import_rubric
+from tests.support.async_tests import async_test
 from tests.support.grades.rubrics import ARGUMENT, STYLE
 
 HEADER = "criterion,type,maximum,item,points\n"
 
 
-def test_export_then_import_keeps_everything_including_ids(tmp_path: Path) -> None:
+@async_test
+async def test_export_then_import_keeps_everything_including_ids(tmp_path: Path) -> None:
     style = replace(STYLE, items=(*STYLE.items, RubricItem(9, '= "é", well put', 25)))
     rubric = Rubric((ARGUMENT, style, Criterion(7, "Tests", CriterionKind.POINTS, 550)))
-    path = asyncio.run(export_rubric(rubric, tmp_path / "rubric.csv"))
+    path = await export_rubric(rubric, tmp_path / "rubric.csv")
     assert import_rubric(path, format_rubric(rubric)) == rubric
 
 

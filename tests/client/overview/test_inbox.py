@@ -10,6 +10,7 @@ from lms_desktop.school.courses.courses import Course, CourseEdit
 from lms_desktop.school.people.people import Role
 from tests.client.fake_session import FakeSession, plaintext_override
 from tests.school.world import DAY, START, Classroom
+from tests.support.async_tests import async_test
 
 
 def claims(class_: Classroom, person: int) -> list[InboxItem]:
@@ -116,14 +117,15 @@ def test_assistant_sees_course_announcement_until_read() -> None:
     assert (announcement.content.title, announcement.can_edit) == ("Room 12", False)
 
 
-def test_many_new_items_are_grouped_by_course() -> None:
+@async_test
+async def test_many_new_items_are_grouped_by_course() -> None:
     class_ = Classroom()
     world, instructor = class_.world, class_.instructor
     session = cast(Any, FakeSession(world, class_.ann, Role.STUDENT))
     for number in range(6):
         world.add_material(instructor, class_.course, f"Page {number}")
         world.add_assignment(instructor, class_.course, f"Task {number}")
-    assert {(item.title, item.number, item.course) for item in asyncio.run(load_inbox(session))} == {
+    assert {(item.title, item.number, item.course) for item in await load_inbox(session)} == {
         ("6 new or updated materials", 0, class_.course),
         ("7 new assignments", 0, class_.course),
     }

@@ -27,6 +27,7 @@ from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from lms_desktop.trust.receipts import FileEntry, FileReceipt, Receipt
 from lms_desktop.wire import encode
 from tests.node.log_builder import Author, LogBuilder
+from tests.support.async_tests import async_test
 
 ALICE = 3
 KEYS = PersonKeys(SigningKey(bytes([9]) * 32), EncryptionKey(bytes([8]) * 32))
@@ -158,32 +159,34 @@ def test_failed_claim_does_not_block_others(session: FakeSession, receipts: dict
 
 
 @pytest.mark.parametrize(("code", "expected"), [(Outcome.NOT_LOST, [7, 7]), (Outcome.INVALID_RECEIPT, [7])])
-def test_rejected_claim_is_retried_next_epoch_unless_permanent(
+@async_test
+async def test_rejected_claim_is_retried_next_epoch_unless_permanent(
     session: FakeSession, receipts: dict[int, bytes], code: Outcome, expected: list[int]
 ) -> None:
     monitor = session.new_monitor()
     session.receipts = {7: receipts[7]}
-    asyncio.run(monitor.run())
+    await monitor.run()
     session.receipts, session.epoch_starts = {}, [1, 7]
 
     def reject(_raw: bytes) -> None:
         raise CommandRejectedError(code, code.message)
 
     session.on_claim = reject
-    assert "could not be reported" in asyncio.run(monitor.run())[0]
-    assert asyncio.run(session.new_monitor().run()) == (), "one attempt per epoch, even across app restarts"
+    assert "could not be reported" in (await monitor.run())[0]
+    assert await session.new_monitor().run() == (), "one attempt per epoch, even across app restarts"
     assert session.claimed == [7]
     session.epoch_starts, session.on_claim = [1, 7, 9], lambda raw: None
-    asyncio.run(session.new_monitor().run())
+    await session.new_monitor().run()
     assert session.claimed == expected
 
 
-def test_lost_claim_is_filed_again(session: FakeSession, receipts: dict[int, bytes]) -> None:
+@async_test
+async def test_lost_claim_is_filed_again(session: FakeSession, receipts: dict[int, bytes]) -> None:
     monitor = session.new_monitor()
     session.receipts = {7: receipts[7]}
-    asyncio.run(monitor.run())
+    await monitor.run()
     for session.epoch_starts in ([1, 7], [1, 7], [1, 7, 7]):
-        asyncio.run(monitor.run())
+        await monitor.run()
     assert session.claimed == [7, 7]
 
 
@@ -210,26 +213,28 @@ def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     assert [(receipt.nonce, receipt.files) for receipt in cached] == [proof] * 3
 
 
-def test_old_receipts_are_not_prefetched(
+@async_test
+async def test_old_receipts_are_not_prefetched(
     session: FakeSession, receipts: dict[int, bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lost_submissions, "PREFETCHED_RECEIPTS", 2)
     session.receipts = {index: receipts[index] for index in (8, 7, 6, 5)}
-    asyncio.run(session.new_monitor().run())
-    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == {"receipt/1/7", "receipt/1/8"}
+    await session.new_monitor().run()
+    assert set(await session.local_autosaves.names("receipt/")) == {"receipt/1/7", "receipt/1/8"}
 
 
-def test_only_the_newest_receipts_are_cached(
+@async_test
+async def test_only_the_newest_receipts_are_cached(
     session: FakeSession, receipts: dict[int, bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lost_submissions, "MAX_SAVED_RECEIPTS", 2)
     monitor = session.new_monitor()
     session.receipts = {6: receipts[6], 5: receipts[5]}
-    asyncio.run(monitor.run())
+    await monitor.run()
     session.receipts = {8: receipts[8], 7: receipts[7], **session.receipts}
-    asyncio.run(monitor.run())
+    await monitor.run()
     expected = {"receipt/1/7", "receipt/1/8"}
-    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == expected
+    assert set(await session.local_autosaves.names("receipt/")) == expected
     session.receipts[6] = b"not asked for again"
-    asyncio.run(session.new_monitor().run())
-    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == expected
+    await session.new_monitor().run()
+    assert set(await session.local_autosaves.names("receipt/")) == expected

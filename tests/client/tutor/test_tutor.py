@@ -3,7 +3,6 @@
 The node and its ledger are real. The tutor is scripted so that it can lie, restart or stall on demand.
 """
 
-import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from dataclasses import replace
@@ -34,6 +33,7 @@ from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQue
 from tests.client.scripted_tutor import QUOTE, ScriptedTutor
 from tests.client.tutor.scripted_session import QUOTED, collect_updates, scripted_session
 from tests.e2e.lab import HOUR_MS, Classroom
+from tests.support.async_tests import async_test
 
 Script = Callable[[TutorQuestion], Sequence[tutor_protocol.AnswerUpdate]]
 
@@ -60,123 +60,113 @@ async def count_exchanges(room: Classroom) -> int:
     return len(await room.instructor.query(list_course_exchanges, room.course, 0, 0))
 
 
-def test_exchange_is_stored_once_and_readable_only_by_author_and_staff(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, _):
-            before, conversation_id = await count_exchanges(classroom), tutor.new_conversation_id()
-            updates = await collect_updates(new_request(session, classroom, conversation=conversation_id))
-            kinds = [type(update) for update in updates]
-            assert kinds == [
-                tutor.QuestionQueued,
-                tutor.TutorRelevance,
-                tutor.TutorSources,
-                tutor.TutorAnswered,
-            ]
-            last = updates[-1]
-            assert isinstance(last, TutorAnswered)
-            exchange = last.exchange
-            assert (exchange.question, exchange.status) == ("Why halve?", AnswerStatus.ANSWERED)
-            assert [source.quote for source in exchange.sources] == [QUOTE]
-            assert (exchange.answered_by, exchange.score, exchange.is_extractive) == ("A", 512, True)
-            assert last.sent is not None
-            assert not last.sent.is_pending
-            assert await count_exchanges(classroom) == before + 1
+@async_test
+async def test_exchange_is_stored_once_and_readable_only_by_author_and_staff(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, _):
+        before, conversation_id = await count_exchanges(classroom), tutor.new_conversation_id()
+        updates = await collect_updates(new_request(session, classroom, conversation=conversation_id))
+        kinds = [type(update) for update in updates]
+        assert kinds == [
+            tutor.QuestionQueued,
+            tutor.TutorRelevance,
+            tutor.TutorSources,
+            tutor.TutorAnswered,
+        ]
+        last = updates[-1]
+        assert isinstance(last, TutorAnswered)
+        exchange = last.exchange
+        assert (exchange.question, exchange.status) == ("Why halve?", AnswerStatus.ANSWERED)
+        assert [source.quote for source in exchange.sources] == [QUOTE]
+        assert (exchange.answered_by, exchange.score, exchange.is_extractive) == ("A", 512, True)
+        assert last.sent is not None
+        assert not last.sent.is_pending
+        assert await count_exchanges(classroom) == before + 1
 
-            loaded = await conversations.load_conversation(session, conversation=conversation_id)
-            assert loaded.exchanges == (exchange,)
-            listed = await conversations.list_own_conversations(session, course=classroom.course)
-            assert [
-                (conversation.first_question, len(conversation.exchanges))
-                for conversation in listed
-                if conversation.first_exchange.conversation == conversation_id
-            ] == [("Why halve?", 1)]
-            for_staff = await conversations.list_course_exchanges(
-                classroom.instructor, course=classroom.course
+        loaded = await conversations.load_conversation(session, conversation=conversation_id)
+        assert loaded.exchanges == (exchange,)
+        listed = await conversations.list_own_conversations(session, course=classroom.course)
+        assert [
+            (conversation.first_question, len(conversation.exchanges))
+            for conversation in listed
+            if conversation.first_exchange.conversation == conversation_id
+        ] == [("Why halve?", 1)]
+        for_staff = await conversations.list_course_exchanges(classroom.instructor, course=classroom.course)
+        assert for_staff[0] == exchange
+
+        other = classroom.students[1]
+        with pytest.raises(InvalidInputError):
+            await conversations.list_course_exchanges(other, course=classroom.course)
+        with pytest.raises(InvalidInputError):
+            await conversations.load_conversation(other, conversation=conversation_id)
+        rows = await other.query(list_conversation_exchanges, conversation_id)
+        for read in (conversations.decrypt_own_exchanges, conversations.decrypt_exchanges_as_staff):
+            (unreadable,) = await read(other, rows)
+            assert unreadable.error
+            assert (unreadable.question, unreadable.text, unreadable.sources) == ("", "", ())
+
+
+@async_test
+async def test_follow_up_history_omits_declined_questions(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        conversation_id, default_script = tutor.new_conversation_id(), link.script
+        first = await await_answer(new_request(session, classroom, conversation=conversation_id))
+
+        def decline(question: TutorQuestion) -> tuple[tutor_protocol.AnswerUpdate, ...]:
+            raw = link.sign_answer(
+                question, status=tutor_messages.AnswerStatus.DECLINED, reason="Not of this course."
             )
-            assert for_staff[0] == exchange
-
-            other = classroom.students[1]
-            with pytest.raises(InvalidInputError):
-                await conversations.list_course_exchanges(other, course=classroom.course)
-            with pytest.raises(InvalidInputError):
-                await conversations.load_conversation(other, conversation=conversation_id)
-            rows = await other.query(list_conversation_exchanges, conversation_id)
-            for read in (conversations.decrypt_own_exchanges, conversations.decrypt_exchanges_as_staff):
-                (unreadable,) = await read(other, rows)
-                assert unreadable.error
-                assert (unreadable.question, unreadable.text, unreadable.sources) == ("", "", ())
-
-    asyncio.run(run())
-
-
-def test_follow_up_history_omits_declined_questions(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            conversation_id, default_script = tutor.new_conversation_id(), link.script
-            first = await await_answer(new_request(session, classroom, conversation=conversation_id))
-
-            def decline(question: TutorQuestion) -> tuple[tutor_protocol.AnswerUpdate, ...]:
-                raw = link.sign_answer(
-                    question, status=tutor_messages.AnswerStatus.DECLINED, reason="Not of this course."
-                )
-                relevance = tutor_protocol.RelevanceChecked(
-                    tutor_messages.AnswerStatus.DECLINED, 90, 380, "Not of this course.", None
-                )
-                return relevance, tutor_protocol.AnswerSigned(raw)
-
-            link.script = decline
-            declined = await await_answer(
-                new_request(session, classroom, "Who won the cup?", conversation=conversation_id)
+            relevance = tutor_protocol.RelevanceChecked(
+                tutor_messages.AnswerStatus.DECLINED, 90, 380, "Not of this course.", None
             )
-            assert (declined.status, declined.reason) == (AnswerStatus.DECLINED, "Not of this course.")
-            link.script = default_script
-            await await_answer(new_request(session, classroom, "why?", conversation=conversation_id))
-            assert link.questions[-1].history == (("Why halve?", first.text),)
-            loaded = await conversations.load_conversation(session, conversation=conversation_id)
-            assert [exchange.question for exchange in loaded.exchanges] == [
-                "Why halve?",
-                "Who won the cup?",
-                "why?",
-            ]
+            return relevance, tutor_protocol.AnswerSigned(raw)
 
-    asyncio.run(run())
+        link.script = decline
+        declined = await await_answer(
+            new_request(session, classroom, "Who won the cup?", conversation=conversation_id)
+        )
+        assert (declined.status, declined.reason) == (AnswerStatus.DECLINED, "Not of this course.")
+        link.script = default_script
+        await await_answer(new_request(session, classroom, "why?", conversation=conversation_id))
+        assert link.questions[-1].history == (("Why halve?", first.text),)
+        loaded = await conversations.load_conversation(session, conversation=conversation_id)
+        assert [exchange.question for exchange in loaded.exchanges] == [
+            "Why halve?",
+            "Who won the cup?",
+            "why?",
+        ]
 
 
-def test_explanation_has_the_history_of_the_deferred_question_and_then_replaces_it(
+@async_test
+async def test_explanation_has_the_history_of_the_deferred_question_and_then_replaces_it(
     classroom: Classroom,
 ) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            ask = partial(new_request, session, classroom, conversation=tutor.new_conversation_id())
-            await await_answer(ask("Why halve?"))
-            deferred = await await_answer(ask("Simpler, please"))
-            explain = ask(deferred.question)
-            explain.explains = deferred
-            await await_answer(explain)
-            await await_answer(ask("And then?"))
-            _, original, repeated, following = link.questions
-            assert (repeated.will_wait, repeated.history) == (True, original.history)
-            assert [question for question, _ in following.history] == ["Why halve?", "Simpler, please"]
-
-    asyncio.run(run())
+    async with scripted_session(classroom) as (session, link):
+        ask = partial(new_request, session, classroom, conversation=tutor.new_conversation_id())
+        await await_answer(ask("Why halve?"))
+        deferred = await await_answer(ask("Simpler, please"))
+        explain = ask(deferred.question)
+        explain.explains = deferred
+        await await_answer(explain)
+        await await_answer(ask("And then?"))
+        _, original, repeated, following = link.questions
+        assert (repeated.will_wait, repeated.history) == (True, original.history)
+        assert [question for question, _ in following.history] == ["Why halve?", "Simpler, please"]
 
 
-def test_trial_question_has_history_and_is_not_stored(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before = await count_exchanges(classroom)
-            exchange = await tutor_trials.try_question(
-                session,
-                course=classroom.course,
-                assignment=None,
-                question=TrialQuestion("Why?", "Why halve?"),
-            )
-            assert (exchange.question, exchange.status) == ("Why?", AnswerStatus.ANSWERED)
-            assert link.questions[-1].history == (("Why halve?", ""),)
-            assert await count_exchanges(classroom) == before
-            assert await conversations.list_pending_exchanges(session) == []
-
-    asyncio.run(run())
+@async_test
+async def test_trial_question_has_history_and_is_not_stored(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before = await count_exchanges(classroom)
+        exchange = await tutor_trials.try_question(
+            session,
+            course=classroom.course,
+            assignment=None,
+            question=TrialQuestion("Why?", "Why halve?"),
+        )
+        assert (exchange.question, exchange.status) == ("Why?", AnswerStatus.ANSWERED)
+        assert link.questions[-1].history == (("Why halve?", ""),)
+        assert await count_exchanges(classroom) == before
+        assert await conversations.list_pending_exchanges(session) == []
 
 
 def _altered(link: ScriptedTutor, question: TutorQuestion) -> bytes:
@@ -220,269 +210,245 @@ FORGERIES: tuple[Forgery, ...] = (
 
 
 @pytest.mark.parametrize("forge", FORGERIES)
-def test_forged_answer_is_rejected(classroom: Classroom, forge: Forgery) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before = await count_exchanges(classroom)
-            link.script = lambda question: (
-                QUOTED,
-                TextDelta("Believe me."),
-                tutor_protocol.AnswerSigned(forge(link, question)),
+@async_test
+async def test_forged_answer_is_rejected(classroom: Classroom, forge: Forgery) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before = await count_exchanges(classroom)
+        link.script = lambda question: (
+            QUOTED,
+            TextDelta("Believe me."),
+            tutor_protocol.AnswerSigned(forge(link, question)),
+        )
+        last = (await collect_updates(new_request(session, classroom)))[-1]
+        assert isinstance(last, TutorFailed)
+        assert last.code == "false_answer"
+        assert last.exchange is not None
+        assert (last.exchange.status, last.exchange.text) == (AnswerStatus.UNFINISHED, "")
+        assert await count_exchanges(classroom) == before + 1
+
+
+@async_test
+async def test_stored_exchange_with_forged_answer_is_flagged_to_staff(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        await collect_updates(new_request(session, classroom))
+        (question,) = link.questions
+        staff, own = (
+            await session.decryptor.staff_recipient(classroom.course),
+            session.decryptor.own_recipient(),
+        )
+        fields = ExchangeContent(question.raw, _signed_with_wrong_key(link, question), "", "")
+
+        def forged(command_id: CommandRef) -> TutorExchange:
+            context = command_id.context(EXCHANGE, classroom.course, classroom.assignment)
+            content = encrypt_item(fields, context, staff=staff, student=own)
+            conversation_id = tutor.new_conversation_id()
+            return TutorExchange(
+                classroom.course,
+                classroom.assignment,
+                conversation_id,
+                question.time_ms,
+                link.machine,
+                1,
+                content,
             )
-            last = (await collect_updates(new_request(session, classroom)))[-1]
-            assert isinstance(last, TutorFailed)
-            assert last.code == "false_answer"
-            assert last.exchange is not None
-            assert (last.exchange.status, last.exchange.text) == (AnswerStatus.UNFINISHED, "")
-            assert await count_exchanges(classroom) == before + 1
 
-    asyncio.run(run())
+        await session.send(forged, label="forged")
+        newest, honest, *_ = await conversations.list_course_exchanges(
+            classroom.instructor, course=classroom.course
+        )
+        assert "did not sign" in newest.error
+        assert (newest.question, newest.text, newest.sources) == ("", "", ())
+        assert (honest.error, honest.status) == ("", AnswerStatus.ANSWERED)
 
 
-def test_stored_exchange_with_forged_answer_is_flagged_to_staff(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            await collect_updates(new_request(session, classroom))
-            (question,) = link.questions
-            staff, own = (
-                await session.decryptor.staff_recipient(classroom.course),
-                session.decryptor.own_recipient(),
+@async_test
+async def test_replayed_exchange_with_new_timestamp_is_flagged_to_staff(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        await collect_updates(new_request(session, classroom))
+        (question,) = link.questions
+        staff, own = (
+            await session.decryptor.staff_recipient(classroom.course),
+            session.decryptor.own_recipient(),
+        )
+        fields = ExchangeContent(question.raw, link.sign_answer(question), "", "")
+
+        def replayed(command_id: CommandRef) -> TutorExchange:
+            context = command_id.context(EXCHANGE, classroom.course, classroom.assignment)
+            content = encrypt_item(fields, context, staff=staff, student=own)
+            conversation_id = tutor.new_conversation_id()
+            return TutorExchange(
+                classroom.course,
+                classroom.assignment,
+                conversation_id,
+                question.time_ms + HOUR_MS,
+                link.machine,
+                1,
+                content,
             )
-            fields = ExchangeContent(question.raw, _signed_with_wrong_key(link, question), "", "")
 
-            def forged(command_id: CommandRef) -> TutorExchange:
-                context = command_id.context(EXCHANGE, classroom.course, classroom.assignment)
-                content = encrypt_item(fields, context, staff=staff, student=own)
-                conversation_id = tutor.new_conversation_id()
-                return TutorExchange(
-                    classroom.course,
-                    classroom.assignment,
-                    conversation_id,
-                    question.time_ms,
-                    link.machine,
-                    1,
-                    content,
-                )
-
-            await session.send(forged, label="forged")
-            newest, honest, *_ = await conversations.list_course_exchanges(
-                classroom.instructor, course=classroom.course
-            )
-            assert "did not sign" in newest.error
-            assert (newest.question, newest.text, newest.sources) == ("", "", ())
-            assert (honest.error, honest.status) == ("", AnswerStatus.ANSWERED)
-
-    asyncio.run(run())
+        await session.send(replayed, label="again")
+        newest, honest, *_ = await conversations.list_course_exchanges(
+            classroom.instructor, course=classroom.course
+        )
+        assert "does not match the signed question" in newest.error
+        assert (newest.question, newest.text) == ("", "")
+        assert honest.error == ""
 
 
-def test_replayed_exchange_with_new_timestamp_is_flagged_to_staff(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            await collect_updates(new_request(session, classroom))
-            (question,) = link.questions
-            staff, own = (
-                await session.decryptor.staff_recipient(classroom.course),
-                session.decryptor.own_recipient(),
-            )
-            fields = ExchangeContent(question.raw, link.sign_answer(question), "", "")
-
-            def replayed(command_id: CommandRef) -> TutorExchange:
-                context = command_id.context(EXCHANGE, classroom.course, classroom.assignment)
-                content = encrypt_item(fields, context, staff=staff, student=own)
-                conversation_id = tutor.new_conversation_id()
-                return TutorExchange(
-                    classroom.course,
-                    classroom.assignment,
-                    conversation_id,
-                    question.time_ms + HOUR_MS,
-                    link.machine,
-                    1,
-                    content,
-                )
-
-            await session.send(replayed, label="again")
-            newest, honest, *_ = await conversations.list_course_exchanges(
-                classroom.instructor, course=classroom.course
-            )
-            assert "does not match the signed question" in newest.error
-            assert (newest.question, newest.text) == ("", "")
-            assert honest.error == ""
-
-    asyncio.run(run())
+@async_test
+async def test_stream_resumes_at_its_offset_and_restarts_with_the_node(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before, updates = await count_exchanges(classroom), list[TutorUpdate]()
+        link.script = lambda question: (TextDelta("one "), TextDelta("two "))
+        async for update in new_request(session, classroom):
+            updates.append(update)
+            match update:
+                case TextDelta("two "):
+                    link.emit(TextDelta("three"))
+                case TextDelta("three"):
+                    link.script = lambda question: (
+                        TextDelta("four"),
+                        tutor_protocol.AnswerSigned(link.sign_answer(question)),
+                    )
+                    link.simulate_restart()
+        tokens = [update.text for update in updates if isinstance(update, TextDelta)]
+        assert tokens == ["one ", "two ", "three", "four"]
+        assert isinstance(updates[3], tutor.AnswerRestarted)
+        first, second = link.questions
+        assert first == second, "the identical question is resent"
+        assert link.reads == [0, 2, 3, 0]
+        assert isinstance(updates[-1], TutorAnswered)
+        assert await count_exchanges(classroom) == before + 1
 
 
-def test_stream_resumes_at_its_offset_and_restarts_with_the_node(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before, updates = await count_exchanges(classroom), list[TutorUpdate]()
-            link.script = lambda question: (TextDelta("one "), TextDelta("two "))
-            async for update in new_request(session, classroom):
-                updates.append(update)
-                match update:
-                    case TextDelta("two "):
-                        link.emit(TextDelta("three"))
-                    case TextDelta("three"):
-                        link.script = lambda question: (
-                            TextDelta("four"),
-                            tutor_protocol.AnswerSigned(link.sign_answer(question)),
-                        )
-                        link.simulate_restart()
-            tokens = [update.text for update in updates if isinstance(update, TextDelta)]
-            assert tokens == ["one ", "two ", "three", "four"]
-            assert isinstance(updates[3], tutor.AnswerRestarted)
-            first, second = link.questions
-            assert first == second, "the identical question is resent"
-            assert link.reads == [0, 2, 3, 0]
-            assert isinstance(updates[-1], TutorAnswered)
-            assert await count_exchanges(classroom) == before + 1
-
-    asyncio.run(run())
+@async_test
+async def test_cancelled_answer_is_stored_as_unfinished(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before, conversation_id, last = (
+            await count_exchanges(classroom),
+            tutor.new_conversation_id(),
+            None,
+        )
+        link.script = lambda question: (QUOTED, TextDelta("Half of "))
+        request = new_request(session, classroom, conversation=conversation_id)
+        async for last in request:
+            if isinstance(last, TextDelta):
+                await request.cancel()
+        assert isinstance(last, TutorFailed)
+        assert last.code == "cancelled"
+        assert request.id in link.cancelled
+        (exchange,) = (await conversations.load_conversation(session, conversation=conversation_id)).exchanges
+        assert exchange == last.exchange
+        assert (exchange.status, exchange.text) == (AnswerStatus.UNFINISHED, "Half of ")
+        assert "stopped" in exchange.reason
+        assert await count_exchanges(classroom) == before + 1
 
 
-def test_cancelled_answer_is_stored_as_unfinished(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before, conversation_id, last = (
-                await count_exchanges(classroom),
-                tutor.new_conversation_id(),
-                None,
-            )
-            link.script = lambda question: (QUOTED, TextDelta("Half of "))
-            request = new_request(session, classroom, conversation=conversation_id)
-            async for last in request:
-                if isinstance(last, TextDelta):
-                    await request.cancel()
-            assert isinstance(last, TutorFailed)
-            assert last.code == "cancelled"
-            assert request.id in link.cancelled
-            (exchange,) = (
-                await conversations.load_conversation(session, conversation=conversation_id)
-            ).exchanges
-            assert exchange == last.exchange
-            assert (exchange.status, exchange.text) == (AnswerStatus.UNFINISHED, "Half of ")
-            assert "stopped" in exchange.reason
-            assert await count_exchanges(classroom) == before + 1
-
-    asyncio.run(run())
-
-
-def test_closing_the_iterator_cancels_and_stores_one_exchange(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before, request = await count_exchanges(classroom), new_request(session, classroom)
-            link.script = lambda question: (TextDelta("Half of "),)
-            async with aclosing(aiter(request)) as updates:
-                async for update in updates:
-                    assert update == TextDelta("Half of ")
-                    break
-            assert link.cancelled == [request.id]
-            assert await count_exchanges(classroom) == before + 1
-
-    asyncio.run(run())
+@async_test
+async def test_closing_the_iterator_cancels_and_stores_one_exchange(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before, request = await count_exchanges(classroom), new_request(session, classroom)
+        link.script = lambda question: (TextDelta("Half of "),)
+        async with aclosing(aiter(request)) as updates:
+            async for update in updates:
+                assert update == TextDelta("Half of ")
+                break
+        assert link.cancelled == [request.id]
+        assert await count_exchanges(classroom) == before + 1
 
 
 @pytest.mark.parametrize("end_session", [Session.lock, Session.sign_out])
-def test_lock_or_sign_out_ends_the_request_and_stores_nothing(
+@async_test
+async def test_lock_or_sign_out_ends_the_request_and_stores_nothing(
     classroom: Classroom, end_session: Callable[[Session], None]
 ) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before, request, last = await count_exchanges(classroom), new_request(session, classroom), None
-            link.script = lambda question: (TextDelta("Half of "),)
-            async for last in request:
-                if isinstance(last, TextDelta):
-                    end_session(session)
-            assert isinstance(last, TutorFailed)
-            assert (last.code, last.exchange) == ("locked", None)
-            assert request.id in link.cancelled
-            assert await count_exchanges(classroom) == before
-            with pytest.raises(SignedOutError):
-                await collect_updates(new_request(session, classroom))
-
-    asyncio.run(run())
+    async with scripted_session(classroom) as (session, link):
+        before, request, last = await count_exchanges(classroom), new_request(session, classroom), None
+        link.script = lambda question: (TextDelta("Half of "),)
+        async for last in request:
+            if isinstance(last, TextDelta):
+                end_session(session)
+        assert isinstance(last, TutorFailed)
+        assert (last.code, last.exchange) == ("locked", None)
+        assert request.id in link.cancelled
+        assert await count_exchanges(classroom) == before
+        with pytest.raises(SignedOutError):
+            await collect_updates(new_request(session, classroom))
 
 
-def test_stalled_tutor_or_unreachable_node_ends_the_request(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom, replace(UNATTENDED, tutor_silence_s=0.3)) as (session, link):
-            before = await count_exchanges(classroom)
-            link.script = lambda question: (tutor_protocol.QuestionQueued(3, 9_000),)
-            last = (await collect_updates(new_request(session, classroom)))[-1]
-            assert isinstance(last, TutorFailed)
-            assert (last.code, last.retryable) == ("deadline", True)
-            assert len(link.cancelled) == 1
-        async with scripted_session(classroom) as (session, link):
-            link.script = lambda question: (tutor_protocol.QuestionQueued(3, 9_000),)
-            updates = []
-            async for update in new_request(session, classroom):
-                updates.append(update)
-                link.is_unreachable = True
-            last = updates[-1]
-            assert isinstance(last, TutorFailed)
-            assert last.code == "unreachable"
-            assert await count_exchanges(classroom) == before + 2
-
-    asyncio.run(run())
+@async_test
+async def test_stalled_tutor_or_unreachable_node_ends_the_request(classroom: Classroom) -> None:
+    async with scripted_session(classroom, replace(UNATTENDED, tutor_silence_s=0.3)) as (session, link):
+        before = await count_exchanges(classroom)
+        link.script = lambda question: (tutor_protocol.QuestionQueued(3, 9_000),)
+        last = (await collect_updates(new_request(session, classroom)))[-1]
+        assert isinstance(last, TutorFailed)
+        assert (last.code, last.retryable) == ("deadline", True)
+        assert len(link.cancelled) == 1
+    async with scripted_session(classroom) as (session, link):
+        link.script = lambda question: (tutor_protocol.QuestionQueued(3, 9_000),)
+        updates = []
+        async for update in new_request(session, classroom):
+            updates.append(update)
+            link.is_unreachable = True
+        last = updates[-1]
+        assert isinstance(last, TutorFailed)
+        assert last.code == "unreachable"
+        assert await count_exchanges(classroom) == before + 2
 
 
-def test_disabled_tutor_reports_reason_and_end_time(
+@async_test
+async def test_disabled_tutor_reports_reason_and_end_time(
     classroom: Classroom,
 ) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            setting, *_ = await tutor_settings.list_settings(classroom.instructor, course=classroom.course)
-            assert (setting.revision, setting.assignment) == (None, 0)
-            ends = await session.now_ms() + HOUR_MS
-            mode = TutorMode
-            staff = classroom.instructor
-            await tutor_settings.update_setting(
-                staff, setting=setting, mode=mode.OFF, ends_ms=ends, reason="Test."
-            )
-            with pytest.raises(TutorDisabledError) as caught:
-                await collect_updates(new_request(session, classroom))
-            assert (caught.value.reason, caught.value.until_ms) == ("Test.", ends)
-            assert deadlines.format_time_with_zone(ends, session.zone) in caught.value.message
-            assert not link.questions
-            setting, *_ = await tutor_settings.list_settings(staff, course=classroom.course)
-            assert (setting.is_active_at(ends), setting.mode) == (True, mode.OFF)
-            await tutor_settings.update_setting(staff, setting=setting, mode=mode.ON)
-            assert await await_answer(new_request(session, classroom))
-
-    asyncio.run(run())
+    async with scripted_session(classroom) as (session, link):
+        setting, *_ = await tutor_settings.list_settings(classroom.instructor, course=classroom.course)
+        assert (setting.revision, setting.assignment) == (None, 0)
+        ends = await session.now_ms() + HOUR_MS
+        mode = TutorMode
+        staff = classroom.instructor
+        await tutor_settings.update_setting(
+            staff, setting=setting, mode=mode.OFF, ends_ms=ends, reason="Test."
+        )
+        with pytest.raises(TutorDisabledError) as caught:
+            await collect_updates(new_request(session, classroom))
+        assert (caught.value.reason, caught.value.until_ms) == ("Test.", ends)
+        assert deadlines.format_time_with_zone(ends, session.zone) in caught.value.message
+        assert not link.questions
+        setting, *_ = await tutor_settings.list_settings(staff, course=classroom.course)
+        assert (setting.is_active_at(ends), setting.mode) == (True, mode.OFF)
+        await tutor_settings.update_setting(staff, setting=setting, mode=mode.ON)
+        assert await await_answer(new_request(session, classroom))
 
 
-def test_rejected_question_fails_early_and_stores_nothing(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, link):
-            before = await count_exchanges(classroom)
-            for text in ("", " \n", "x" * (tutor.MAX_QUESTION_LENGTH + 1)):
-                with pytest.raises(InvalidInputError):
-                    await collect_updates(new_request(session, classroom, text))
-            link.rejection = NodeRequestError("tutor_limit", "60 questions an hour may be asked here.")
-            with pytest.raises(NodeRequestError, match="60 questions"):
-                await collect_updates(new_request(session, classroom))
-            link.rejection = None
-            link.script = lambda question: (tutor_protocol.WorkerBusy(),)
-            assert await collect_updates(new_request(session, classroom)) == [tutor.WorkerBusy()]
-            assert await count_exchanges(classroom) == before
-
-    asyncio.run(run())
+@async_test
+async def test_rejected_question_fails_early_and_stores_nothing(classroom: Classroom) -> None:
+    async with scripted_session(classroom) as (session, link):
+        before = await count_exchanges(classroom)
+        for text in ("", " \n", "x" * (tutor.MAX_QUESTION_LENGTH + 1)):
+            with pytest.raises(InvalidInputError):
+                await collect_updates(new_request(session, classroom, text))
+        link.rejection = NodeRequestError("tutor_limit", "60 questions an hour may be asked here.")
+        with pytest.raises(NodeRequestError, match="60 questions"):
+            await collect_updates(new_request(session, classroom))
+        link.rejection = None
+        link.script = lambda question: (tutor_protocol.WorkerBusy(),)
+        assert await collect_updates(new_request(session, classroom)) == [tutor.WorkerBusy()]
+        assert await count_exchanges(classroom) == before
 
 
-def test_a_conversation_is_saved_as_pdf_and_as_text(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        async with scripted_session(classroom) as (session, _):
-            conversation_id = tutor.new_conversation_id()
-            await await_answer(new_request(session, classroom, conversation=conversation_id))
-            plain = await conversations.export_conversation(
-                session, conversation=conversation_id, destination=tmp_path / "conversation.txt"
-            )
-            for expected in ("Why halve?", QUOTE, session.person.name, "Testing"):
-                assert expected in plain.read_text("utf-8")
-            assert plain.read_text("utf-8").count(QUOTE) == 1  # with its place alone
-            pdf = await conversations.export_conversation(
-                session, conversation=conversation_id, destination=tmp_path / "conversation.pdf"
-            )
-            assert pdf.read_bytes().startswith(b"%PDF-")
-
-    asyncio.run(run())
+@async_test
+async def test_a_conversation_is_saved_as_pdf_and_as_text(classroom: Classroom, tmp_path: Path) -> None:
+    async with scripted_session(classroom) as (session, _):
+        conversation_id = tutor.new_conversation_id()
+        await await_answer(new_request(session, classroom, conversation=conversation_id))
+        plain = await conversations.export_conversation(
+            session, conversation=conversation_id, destination=tmp_path / "conversation.txt"
+        )
+        for expected in ("Why halve?", QUOTE, session.person.name, "Testing"):
+            assert expected in plain.read_text("utf-8")
+        assert plain.read_text("utf-8").count(QUOTE) == 1  # with its place alone
+        pdf = await conversations.export_conversation(
+            session, conversation=conversation_id, destination=tmp_path / "conversation.pdf"
+        )
+        assert pdf.read_bytes().startswith(b"%PDF-")

@@ -44,6 +44,7 @@ from lms_desktop.i18n import set_language
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.locales import get_locale
 from lms_desktop.wire import decode, encode
+from tests.support.async_tests import async_test
 from tests.support.paper.paper import Mark, cut_up, render_pages, scanner_pdf, write_copies
 from tests.support.polling import until
 from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
@@ -225,9 +226,10 @@ def test_pages_name_their_student_and_hide_the_key(every_type: PrintedTest) -> N
     assert not re.search("SECRET|Lisbon", " ".join(texts))
 
 
-def test_the_key_has_the_decimal_separator_of_the_course() -> None:
+@async_test
+async def test_the_key_has_the_decimal_separator_of_the_course() -> None:
     key = quiz_of(QuizItem("π", Numeric((NumericAnswer("3.142", "0.001"),))))
-    test = asyncio.run(print_quiz("Pi", PrintOptions(), COPIES[:1], key, locale=get_locale("es_ES")))
+    test = await print_quiz("Pi", PrintOptions(), COPIES[:1], key, locale=get_locale("es_ES"))
     assert "3,142 ± 0,001" in page_texts(test.answer_key)[0]
 
 
@@ -374,24 +376,22 @@ def test_200_copies_of_40_questions_stay_within_the_limits() -> None:
     assert len(test.copies) < 20_000 * len(all_pages(test))
 
 
-def test_progress_is_reported_and_cancelling_ends_the_subprocess() -> None:
+@async_test
+async def test_progress_is_reported_and_cancelling_ends_the_subprocess() -> None:
     steps: list[tuple[int, int]] = []
     started: set[psutil.Process] = set()
 
-    async def print_and_cancel() -> None:
-        def progress(done: int, total: int) -> None:
-            steps.append((done, total))
-            started.update(set(psutil.Process().children()) - before)
-            if done == 2:
-                task.cancel()
+    def progress(done: int, total: int) -> None:
+        steps.append((done, total))
+        started.update(set(psutil.Process().children()) - before)
+        if done == 2:
+            task.cancel()
 
-        await print_quiz("Warm", PrintOptions(), COPIES, quiz_of(choice("One?")))  # starts the fork server
-        before = set(psutil.Process().children())
-        task = asyncio.create_task(print_quiz("Test", PrintOptions(), COPIES * 50, sample_quiz(), progress))
-        with suppress(asyncio.CancelledError):
-            await task
-
-    asyncio.run(print_and_cancel())
+    await print_quiz("Warm", PrintOptions(), COPIES, quiz_of(choice("One?")))  # starts the fork server
+    before = set(psutil.Process().children())
+    task = asyncio.create_task(print_quiz("Test", PrintOptions(), COPIES * 50, sample_quiz(), progress))
+    with suppress(asyncio.CancelledError):
+        await task
     assert steps == [(1, 101), (2, 101)]
     assert started
     until(lambda: not any(process.is_running() for process in started), "the subprocess to end")
@@ -505,10 +505,11 @@ def test_unprintable_runs_get_a_clear_error() -> None:
 
 
 @pytest.mark.parametrize("answer_sheet", [False, True])
-def test_an_arabic_course_is_printed_from_right_to_left(answer_sheet: bool) -> None:
+@async_test
+async def test_an_arabic_course_is_printed_from_right_to_left(answer_sheet: bool) -> None:
     key = quiz_of(choice("DNA هو الحمض النووي في", "النواة", "الغشاء"))
     settings = PrintOptions(answer_sheet=answer_sheet)
-    test = asyncio.run(print_quiz("Science", settings, COPIES[:1], key, locale=get_locale("ar_EG")))
+    test = await print_quiz("Science", settings, COPIES[:1], key, locale=get_locale("ar_EG"))
     (page,) = all_pages(test)
     (group,) = page.bubbles
     first, second = (x for x, _y in group.centres)
@@ -530,14 +531,15 @@ def test_the_reader_reads_a_right_to_left_page(answer_sheet: bool) -> None:
     assert tuple(bubbles.marked for bubbles in reading.bubbles) == page.intended
 
 
-def test_labels_are_in_the_courses_language_and_problems_in_the_users() -> None:
+@async_test
+async def test_labels_are_in_the_courses_language_and_problems_in_the_users() -> None:
     french = get_locale("fr_FR")
     key = quiz_of(choice("Lequel ? ![](absent.png)"))
-    test = asyncio.run(print_quiz("Sciences", PrintOptions(), COPIES, key, locale=french))
+    test = await print_quiz("Sciences", PrintOptions(), COPIES, key, locale=french)
     assert "Nom :" in page_texts(test.copies)[0]
     assert "cannot be printed" in test.warnings[0]
     with pytest.raises(PrintError, match="damaged"):
-        asyncio.run(print_pdf("Sciences", PrintOptions(), COPIES, b"", locale=french))
+        await print_pdf("Sciences", PrintOptions(), COPIES, b"", locale=french)
 
 
 @pytest.mark.parametrize(("size", "locale"), [("A4", "en_KE"), ("Letter", "ar_EG")])

@@ -1,6 +1,5 @@
 """Course copies, posts and duplicates that are interrupted at any write create everything exactly once."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
@@ -47,6 +46,7 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
 from tests.e2e.lab import DAY_MS, Classroom
+from tests.support.async_tests import async_test
 from tests.support.grades.rubrics import RUBRIC
 from tests.support.quizzes.quiz_items import ITEMS
 
@@ -152,94 +152,86 @@ async def is_interrupted(staff: Session, action: Callable[[], Awaitable[object]]
     return False
 
 
-def test_course_copy_that_stops_after_every_write_makes_one_complete_course(
+@async_test
+async def test_course_copy_that_stops_after_every_write_makes_one_complete_course(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        week = await add_week(staff, tmp_path)
-        plan = await preview_copy(staff, course=week.course, days=364)
-        copy = partial(copy_course, staff, plan=plan, content=Course("Next", "N", ""))
-        interruptions = 0
-        while await is_interrupted(staff, copy, writes=1):
-            interruptions += 1
-            assert interruptions <= 15
-        (resumed,) = [row.course for row in await course.list_courses(staff) if row.content.code == "N"]
+    staff = classroom.instructor
+    week = await add_week(staff, tmp_path)
+    plan = await preview_copy(staff, course=week.course, days=364)
+    copy = partial(copy_course, staff, plan=plan, content=Course("Next", "N", ""))
+    interruptions = 0
+    while await is_interrupted(staff, copy, writes=1):
+        interruptions += 1
+        assert interruptions <= 15
+    (resumed,) = [row.course for row in await course.list_courses(staff) if row.content.code == "N"]
 
-        second, failures = await copy()
-        assert second != resumed
-        assert failures == []
-        expected = await describe(staff, second)
-        assert expected["drafts"] == ["Answers", "Reminder", "Reminder"]
-        assert expected["solutions"] == ["Lab"]
-        assert await describe(staff, resumed) == expected
-
-    asyncio.run(scenario())
+    second, failures = await copy()
+    assert second != resumed
+    assert failures == []
+    expected = await describe(staff, second)
+    assert expected["drafts"] == ["Answers", "Reminder", "Reminder"]
+    assert expected["solutions"] == ["Lab"]
+    assert await describe(staff, resumed) == expected
 
 
 @pytest.mark.parametrize(
     ("name", "is_scheduled"),
     [("page", False), ("news", False), ("news", True), ("lab", False), ("quiz", False), ("quiz", True)],
 )
-def test_post_that_stops_at_any_write_is_completed_by_the_next(
+@async_test
+async def test_post_that_stops_at_any_write_is_completed_by_the_next(
     classroom: Classroom, tmp_path: Path, name: str, is_scheduled: bool
 ) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        week = await add_week(staff, tmp_path)
-        publish_at = await staff.now_ms() + DAY_MS if is_scheduled else None
-        results = []
-        for writes in count(1):
-            target = PostTarget(await new_course(staff), publish_at=publish_at, days=1)
-            post = partial(post_to_course, staff, course=week.course, item=week.items[name], target=target)
-            if not await is_interrupted(staff, post, writes=writes):
-                break
-            await post()
-            await settle_outbox(staff)
-            results.append(await describe(staff, target.course))
-        expected = await describe(staff, target.course)
-        assert results
-        assert results == [expected] * len(results)
-
-    asyncio.run(scenario())
+    staff = classroom.instructor
+    week = await add_week(staff, tmp_path)
+    publish_at = await staff.now_ms() + DAY_MS if is_scheduled else None
+    results = []
+    for writes in count(1):
+        target = PostTarget(await new_course(staff), publish_at=publish_at, days=1)
+        post = partial(post_to_course, staff, course=week.course, item=week.items[name], target=target)
+        if not await is_interrupted(staff, post, writes=writes):
+            break
+        await post()
+        await settle_outbox(staff)
+        results.append(await describe(staff, target.course))
+    expected = await describe(staff, target.course)
+    assert results
+    assert results == [expected] * len(results)
 
 
 @pytest.mark.parametrize("name", ["lab", "quiz"])
-def test_duplicate_that_stops_at_any_write_is_completed_by_the_next(
+@async_test
+async def test_duplicate_that_stops_at_any_write_is_completed_by_the_next(
     classroom: Classroom, tmp_path: Path, name: str
 ) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        week = await add_week(staff, tmp_path)
-        action = partial(duplicate, staff, course=week.course, item=week.items[name])
-        for writes in count(1):
-            if not await is_interrupted(staff, action, writes=writes):
-                break
-            await action()
-        work: Any = (await describe(staff, week.course))["work"]
-        copies = [details for details in work if details[0].title.endswith("(copy)")]
-        assert writes > 2
-        assert copies == [copies[-1]] * writes
-
-    asyncio.run(scenario())
+    staff = classroom.instructor
+    week = await add_week(staff, tmp_path)
+    action = partial(duplicate, staff, course=week.course, item=week.items[name])
+    for writes in count(1):
+        if not await is_interrupted(staff, action, writes=writes):
+            break
+        await action()
+    work: Any = (await describe(staff, week.course))["work"]
+    copies = [details for details in work if details[0].title.endswith("(copy)")]
+    assert writes > 2
+    assert copies == [copies[-1]] * writes
 
 
 @pytest.mark.parametrize(("days", "kept"), [(0, [10, 400]), (364, [400])])
-def test_course_copy_drops_the_holidays_before_its_term(
+@async_test
+async def test_course_copy_drops_the_holidays_before_its_term(
     classroom: Classroom, days: int, kept: list[int]
 ) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        today = to_local(await staff.now_ms(), staff.zone).date()
+    staff = classroom.instructor
+    today = to_local(await staff.now_ms(), staff.zone).date()
 
-        def holidays(offsets: list[int]) -> tuple[Holiday, ...]:
-            firsts = ((today + timedelta(days=offset)).toordinal() for offset in offsets)
-            return tuple(Holiday(first, first + 1) for first in firsts)
+    def holidays(offsets: list[int]) -> tuple[Holiday, ...]:
+        firsts = ((today + timedelta(days=offset)).toordinal() for offset in offsets)
+        return tuple(Holiday(first, first + 1) for first in firsts)
 
-        late = LatePolicy(1000, zone=staff.zone, holidays=holidays([10, 400]))
-        await store_scheme(staff, classroom.course, GradingScheme(late=late), None)
-        plan = await preview_copy(staff, course=classroom.course, days=days)
-        copied, _failures = await copy_course(staff, plan=plan, content=plan.content)
-        assert (await load_scheme(staff, copied)).late.holidays == holidays(kept)
-
-    asyncio.run(scenario())
+    late = LatePolicy(1000, zone=staff.zone, holidays=holidays([10, 400]))
+    await store_scheme(staff, classroom.course, GradingScheme(late=late), None)
+    plan = await preview_copy(staff, course=classroom.course, days=days)
+    copied, _failures = await copy_course(staff, plan=plan, content=plan.content)
+    assert (await load_scheme(staff, copied)).late.holidays == holidays(kept)

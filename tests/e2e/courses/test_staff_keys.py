@@ -1,7 +1,5 @@
 """Course key rotation: new staff can read earlier items, and former staff cannot read later ones."""
 
-import asyncio
-
 import pytest
 
 from lms_desktop.client.errors import CommandRejectedError
@@ -12,6 +10,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
 from lms_desktop.school.people.recovery_kit import list_kits
 from tests.e2e.lab import Classroom, new_assignment
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
 
@@ -35,37 +34,37 @@ async def first_row(session: Session, assignment: int) -> GradingRow:
     return (await load_grading_list(session, assignment=assignment)).rows[0]
 
 
-def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(classroom: Classroom) -> None:
-    async def run() -> None:
-        instructor, substitute = classroom.instructor, classroom.admin
-        before, after = await new_assignment(classroom), await new_assignment(classroom)
+@async_test
+async def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(
+    classroom: Classroom,
+) -> None:
+    instructor, substitute = classroom.instructor, classroom.admin
+    before, after = await new_assignment(classroom), await new_assignment(classroom)
 
-        async def grade(session: Session, assignment: int, feedback: str) -> None:
-            row = await first_row(session, assignment)
-            await save_grade_draft(session, assignment=assignment, row=row, points=700, feedback=feedback)
+    async def grade(session: Session, assignment: int, feedback: str) -> None:
+        row = await first_row(session, assignment)
+        await save_grade_draft(session, assignment=assignment, row=row, points=700, feedback=feedback)
 
-        await grade(instructor, before, "Written before")
-        row = await first_row(substitute, before)
-        assert row.saved_grade is not None
-        assert row.decryption_error, "an administrator is not course staff"
+    await grade(instructor, before, "Written before")
+    row = await first_row(substitute, before)
+    assert row.saved_grade is not None
+    assert row.decryption_error, "an administrator is not course staff"
 
-        await rotate_course_key(classroom, instructor, 2, (instructor, substitute))
-        assert (await first_row(substitute, before)).saved_grade == GradeContent(700, "Written before")
+    await rotate_course_key(classroom, instructor, 2, (instructor, substitute))
+    assert (await first_row(substitute, before)).saved_grade == GradeContent(700, "Written before")
 
-        await rotate_course_key(classroom, substitute, 3, (substitute,))
-        await grade(substitute, after, "Written after")
+    await rotate_course_key(classroom, substitute, 3, (substitute,))
+    await grade(substitute, after, "Written after")
 
-        async def arrived() -> GradingRow | None:
-            row = await first_row(instructor, after)
-            return row if row.saved_grade else None
+    async def arrived() -> GradingRow | None:
+        row = await first_row(instructor, after)
+        return row if row.saved_grade else None
 
-        row = await eventually(arrived)
-        assert row.decryption_error, "former staff must not have the new key"
-        assert (await first_row(instructor, before)).saved_grade == GradeContent(700, "Written before")
-        with pytest.raises(CommandRejectedError, match="Only an instructor in this course"):
-            await archive_assignment(instructor, assignment=after)
+    row = await eventually(arrived)
+    assert row.decryption_error, "former staff must not have the new key"
+    assert (await first_row(instructor, before)).saved_grade == GradeContent(700, "Written before")
+    with pytest.raises(CommandRejectedError, match="Only an instructor in this course"):
+        await archive_assignment(instructor, assignment=after)
 
-        await rotate_course_key(classroom, substitute, 4, (instructor, substitute))
-        assert (await first_row(instructor, after)).saved_grade == GradeContent(700, "Written after")
-
-    asyncio.run(run())
+    await rotate_course_key(classroom, substitute, 4, (instructor, substitute))
+    assert (await first_row(instructor, after)).saved_grade == GradeContent(700, "Written after")

@@ -32,6 +32,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
 from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.quiz_items import ITEMS
 from tests.support.recovery.orphans import abandoned_history, wait_for_lost_changes
@@ -64,151 +65,137 @@ async def lists_with(student: Session, room: Classroom, assignment: int) -> set[
     return {name for name, assignments in lists.items() if assignment in assignments}
 
 
-def test_scheduled_work_reaches_only_its_students_and_the_ledger_does_not_say_who(
+@async_test
+async def test_scheduled_work_reaches_only_its_students_and_the_ledger_does_not_say_who(
     classroom: Classroom,
 ) -> None:
-    async def scenario() -> None:
-        staff, (mia, yusuf) = classroom.instructor, classroom.students
-        work = await schedule_for_first_student(classroom)
-        assert await lists_with(mia, classroom, work) == {"due", "plan", "grades"}
-        assert await lists_with(yusuf, classroom, work) == set()
-        first, second = (await load_overrides(staff)).history
-        assert len(first.row.ciphertext) == len(second.row.ciphertext)
+    staff, (mia, yusuf) = classroom.instructor, classroom.students
+    work = await schedule_for_first_student(classroom)
+    assert await lists_with(mia, classroom, work) == {"due", "plan", "grades"}
+    assert await lists_with(yusuf, classroom, work) == set()
+    first, second = (await load_overrides(staff)).history
+    assert len(first.row.ciphertext) == len(second.row.ciphertext)
 
-        content = (await staff.query(get_assignment, work))[0].content
-        await drafts.unpublish(staff, course=classroom.course, item_id=work, content=content)
+    content = (await staff.query(get_assignment, work))[0].content
+    await drafts.unpublish(staff, course=classroom.course, item_id=work, content=content)
+    (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+    audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
+    assert audience.assigned == {mia.person.number}
+    await drafts.delete_draft(staff, draft=draft)
+    for prefix in ("Draft", "Unpublished"):
+        items = await load_removed_items(staff, classroom.course)
+        restore = next(item.restore for item in items if item.text.startswith(prefix))
+        assert restore is not None
+        await restore()
         (draft,) = await drafts.list_drafts(staff, course=classroom.course)
         audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
         assert audience.assigned == {mia.person.number}
         await drafts.delete_draft(staff, draft=draft)
-        for prefix in ("Draft", "Unpublished"):
-            items = await load_removed_items(staff, classroom.course)
-            restore = next(item.restore for item in items if item.text.startswith(prefix))
-            assert restore is not None
-            await restore()
-            (draft,) = await drafts.list_drafts(staff, course=classroom.course)
-            audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
-            assert audience.assigned == {mia.person.number}
-            await drafts.delete_draft(staff, draft=draft)
-
-    asyncio.run(scenario())
 
 
-def test_work_is_not_hidden_while_a_reset_student_cannot_read_the_selection(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        work, school = await schedule_for_first_student(classroom), classroom.school
-        person = next(row for row in await people.list_accounts(classroom.admin) if row.username == "mia")
-        mia = await school.first_sign_in(
-            school.nodes[0], await people.reinvite(classroom.instructor, person=person)
+@async_test
+async def test_work_is_not_hidden_while_a_reset_student_cannot_read_the_selection(
+    classroom: Classroom,
+) -> None:
+    work, school = await schedule_for_first_student(classroom), classroom.school
+    person = next(row for row in await people.list_accounts(classroom.admin) if row.username == "mia")
+    mia = await school.first_sign_in(
+        school.nodes[0], await people.reinvite(classroom.instructor, person=person)
+    )
+    assert await lists_with(mia, classroom, work) == {"plan", "grades"}
+    assert (
+        "Ask your instructor"
+        in (await load_assignment_details(mia, assignment=work)).deadline.late_policy_text()
+    )
+    await Rewrapper(classroom.instructor).run()
+    assert "due" in await lists_with(mia, classroom, work)
+
+
+@async_test
+async def test_selection_is_restored_after_a_disaster_recovery(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path) as room:
+        async with abandoned_history(room):
+            work = await schedule_for_first_student(room)
+        assert not await restorer.restore_changes(
+            room.instructor, await wait_for_lost_changes(room.instructor, 3)
         )
-        assert await lists_with(mia, classroom, work) == {"plan", "grades"}
-        assert (
-            "Ask your instructor"
-            in (await load_assignment_details(mia, assignment=work)).deadline.late_policy_text()
-        )
-        await Rewrapper(classroom.instructor).run()
-        assert "due" in await lists_with(mia, classroom, work)
-
-    asyncio.run(scenario())
+        assert "due" in await lists_with(room.students[0], room, work)
 
 
-def test_selection_is_restored_after_a_disaster_recovery(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with temporary_classroom(tmp_path) as room:
-            async with abandoned_history(room):
-                work = await schedule_for_first_student(room)
-            assert not await restorer.restore_changes(
-                room.instructor, await wait_for_lost_changes(room.instructor, 3)
-            )
-            assert "due" in await lists_with(room.students[0], room, work)
-
-    asyncio.run(scenario())
-
-
-def test_student_who_left_before_publication_returns_like_a_newcomer(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, home, (mia, yusuf) = classroom.instructor, classroom.course, classroom.students
-        await course.unenrol(staff, course=home, student=yusuf.person.number)
-        content = Assignment("Catch-up", "", None, await staff.now_ms() + DAY_MS, staff.zone, 1000)
-        narrowed = (await drafts.publish(staff, course=home, content=content)).record_id
-        await assign_to(staff, assignment=narrowed, students=[mia.person.number])
-        widened = await schedule_for_first_student(classroom)
-        await assign_to(staff, assignment=widened, students=None)
-        await course.enrol(staff, course=home, students=(yusuf.person.number,))
-        assert await lists_with(yusuf, classroom, narrowed) == set()
-        assert "due" in await lists_with(yusuf, classroom, widened)
-
-    asyncio.run(scenario())
+@async_test
+async def test_student_who_left_before_publication_returns_like_a_newcomer(classroom: Classroom) -> None:
+    staff, home, (mia, yusuf) = classroom.instructor, classroom.course, classroom.students
+    await course.unenrol(staff, course=home, student=yusuf.person.number)
+    content = Assignment("Catch-up", "", None, await staff.now_ms() + DAY_MS, staff.zone, 1000)
+    narrowed = (await drafts.publish(staff, course=home, content=content)).record_id
+    await assign_to(staff, assignment=narrowed, students=[mia.person.number])
+    widened = await schedule_for_first_student(classroom)
+    await assign_to(staff, assignment=widened, students=None)
+    await course.enrol(staff, course=home, students=(yusuf.person.number,))
+    assert await lists_with(yusuf, classroom, narrowed) == set()
+    assert "due" in await lists_with(yusuf, classroom, widened)
 
 
-def test_plan_of_a_copied_course_shows_that_nobody_is_selected(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        await schedule_for_first_student(classroom)
-        preview = await copy.preview_copy(staff, course=classroom.course, days=0)
-        new, _batch = await copy.copy_course(staff, plan=preview, content=preview.content)
-        for number, titles in ((classroom.course, []), (new, ["Catch-up"])):
-            assert [
-                item.title for item in (await load_plan(staff, number)).items if item.needs_selection
-            ] == titles
-
-    asyncio.run(scenario())
+@async_test
+async def test_plan_of_a_copied_course_shows_that_nobody_is_selected(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    await schedule_for_first_student(classroom)
+    preview = await copy.preview_copy(staff, course=classroom.course, days=0)
+    new, _batch = await copy.copy_course(staff, plan=preview, content=preview.content)
+    for number, titles in ((classroom.course, []), (new, ["Catch-up"])):
+        assert [
+            item.title for item in (await load_plan(staff, number)).items if item.needs_selection
+        ] == titles
 
 
-def test_quiz_reaches_its_students_if_publishing_is_cancelled_and_repeated(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        bank, mia = ItemBank(classroom.instructor, classroom.course), classroom.students[0]
-        (question,), _sent = await bank.add([ITEMS["numeric"]])
-        plan = QuizPlan((FixedQuestion(question),))
-        draft = QuizDraft("Resit", "", NO_DUE_DATE, plan, selected_only=True, students=(mia.person.number,))
+@async_test
+async def test_quiz_reaches_its_students_if_publishing_is_cancelled_and_repeated(
+    classroom: Classroom,
+) -> None:
+    bank, mia = ItemBank(classroom.instructor, classroom.course), classroom.students[0]
+    (question,), _sent = await bank.add([ITEMS["numeric"]])
+    plan = QuizPlan((FixedQuestion(question),))
+    draft = QuizDraft("Resit", "", NO_DUE_DATE, plan, selected_only=True, students=(mia.person.number,))
 
-        async def publish_and_leave(*arguments: Any) -> int:
-            assignment = await publish_quiz(*arguments)
-            task.cancel()
-            return assignment
+    async def publish_and_leave(*arguments: Any) -> int:
+        assignment = await publish_quiz(*arguments)
+        task.cancel()
+        return assignment
 
-        with patch("lms_desktop.client.quizzes.bank.quiz_drafts.publish_quiz", publish_and_leave):
-            task = asyncio.create_task(publish_quiz_draft(bank, 7, draft))
-            await asyncio.wait([task])
-        await eventually(lambda: load_accommodations(mia))
-        with pytest.raises(InvalidInputError, match="already"):
-            await publish_quiz_draft(bank, 7, draft)
-        (record,) = await load_records(bank.session, QuizDraft, course=bank.course)
-        assert "due" in await lists_with(mia, classroom, record.content.published_as)
-
-    asyncio.run(scenario())
-
-
-def test_selection_survives_the_erasure_of_its_students(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        staff, admin = classroom.instructor, classroom.admin
-        mia, yusuf = (student.person.number for student in classroom.students)
-        work = await schedule_for_first_student(classroom)
-        (path := tmp_path / "work.txt").write_text("Mine")
-        for student in classroom.students:
-            await submit_file(student, classroom.assignment, path)
-        for person in (mia, yusuf):
-            content = await erasure.find_personal_content(admin, person=person)
-            await erasure.erase(admin, entries=content.own, reason="Asked", person=person)
-            assert person in {row.person for row in await admin.query(list_erasures)}
-            await erasure.erase_names(admin, person=person, entries=content.names, reason="Asked")
-        await Rewrapper(staff).run()
-        assert (await load_audience(staff, classroom.course, work, selected_only=True)).assigned == {mia}
-        assert await lists_with(classroom.students[1], classroom, work) == set()
-
-    asyncio.run(scenario())
+    with patch("lms_desktop.client.quizzes.bank.quiz_drafts.publish_quiz", publish_and_leave):
+        task = asyncio.create_task(publish_quiz_draft(bank, 7, draft))
+        await asyncio.wait([task])
+    await eventually(lambda: load_accommodations(mia))
+    with pytest.raises(InvalidInputError, match="already"):
+        await publish_quiz_draft(bank, 7, draft)
+    (record,) = await load_records(bank.session, QuizDraft, course=bank.course)
+    assert "due" in await lists_with(mia, classroom, record.content.published_as)
 
 
-def test_erasing_a_student_without_content_erases_their_extension_reasons(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, admin, mia = classroom.instructor, classroom.admin, classroom.students[0].person.number
-        due = await staff.now_ms() + 30 * DAY_MS
-        await grant_extension(
-            staff, assignment=classroom.assignment, students=[mia], due_ms=due, reason="Ill"
-        )
-        assert (await erasure.find_personal_content(admin, person=mia)).own == ()
-        await erasure.erase(admin, entries=(), reason="Asked", person=mia)
-        await Rewrapper(staff).run()
-        assert [old.content.extension_reason for old in (await load_overrides(staff)).history] == [""]
+@async_test
+async def test_selection_survives_the_erasure_of_its_students(classroom: Classroom, tmp_path: Path) -> None:
+    staff, admin = classroom.instructor, classroom.admin
+    mia, yusuf = (student.person.number for student in classroom.students)
+    work = await schedule_for_first_student(classroom)
+    (path := tmp_path / "work.txt").write_text("Mine")
+    for student in classroom.students:
+        await submit_file(student, classroom.assignment, path)
+    for person in (mia, yusuf):
+        content = await erasure.find_personal_content(admin, person=person)
+        await erasure.erase(admin, entries=content.own, reason="Asked", person=person)
+        assert person in {row.person for row in await admin.query(list_erasures)}
+        await erasure.erase_names(admin, person=person, entries=content.names, reason="Asked")
+    await Rewrapper(staff).run()
+    assert (await load_audience(staff, classroom.course, work, selected_only=True)).assigned == {mia}
+    assert await lists_with(classroom.students[1], classroom, work) == set()
 
-    asyncio.run(scenario())
+
+@async_test
+async def test_erasing_a_student_without_content_erases_their_extension_reasons(classroom: Classroom) -> None:
+    staff, admin, mia = classroom.instructor, classroom.admin, classroom.students[0].person.number
+    due = await staff.now_ms() + 30 * DAY_MS
+    await grant_extension(staff, assignment=classroom.assignment, students=[mia], due_ms=due, reason="Ill")
+    assert (await erasure.find_personal_content(admin, person=mia)).own == ()
+    await erasure.erase(admin, entries=(), reason="Asked", person=mia)
+    await Rewrapper(staff).run()
+    assert [old.content.extension_reason for old in (await load_overrides(staff)).history] == [""]

@@ -27,6 +27,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, MINUTE, NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom, submit_file
+from tests.support.async_tests import async_test
 from tests.support.files.course_exports import DUE_S, MoodleBackup, pack
 
 Dates = tuple[int | None, int, int | None]
@@ -53,67 +54,61 @@ async def this_minute(session: Session) -> int:
 
 
 @pytest.mark.parametrize("has_due_date", [True, False])
-def test_extension_lets_one_student_work_after_closing(
+@async_test
+async def test_extension_lets_one_student_work_after_closing(
     classroom: Classroom, tmp_path: Path, has_due_date: bool
 ) -> None:
-    async def scenario() -> None:
-        mia, yusuf = classroom.students
-        now = await mia.now_ms()
-        due = now - 2 * DAY if has_due_date else NO_DUE_DATE
-        report, quiz = await publish_both(classroom, now - 3 * DAY, due, now - DAY)
-        for item in (report, quiz):
-            await grant_extension(
-                classroom.instructor,
-                assignment=item,
-                students=[mia.person.number],
-                due_ms=now + DAY,
-                reason="",
-            )
-        work = tmp_path / "work.txt"
-        work.write_text("Done")
-        await submit_file(mia, report, work)
-        details = await load_assignment_details(mia, assignment=report)
-        assert details.current_version is not None
-        assert not details.current_version.is_late
-        assert "You have an extension" in details.deadline.extension_text()
-        assert (await start_attempt(mia, quiz)).prompts
-        with pytest.raises(CommandRejectedError, match="closed"):
-            await submit_file(yusuf, report, work)
-        with pytest.raises(CommandRejectedError, match="closed"):
-            await start_attempt(yusuf, quiz)
-
-    asyncio.run(scenario())
+    mia, yusuf = classroom.students
+    now = await mia.now_ms()
+    due = now - 2 * DAY if has_due_date else NO_DUE_DATE
+    report, quiz = await publish_both(classroom, now - 3 * DAY, due, now - DAY)
+    for item in (report, quiz):
+        await grant_extension(
+            classroom.instructor,
+            assignment=item,
+            students=[mia.person.number],
+            due_ms=now + DAY,
+            reason="",
+        )
+    work = tmp_path / "work.txt"
+    work.write_text("Done")
+    await submit_file(mia, report, work)
+    details = await load_assignment_details(mia, assignment=report)
+    assert details.current_version is not None
+    assert not details.current_version.is_late
+    assert "You have an extension" in details.deadline.extension_text()
+    assert (await start_attempt(mia, quiz)).prompts
+    with pytest.raises(CommandRejectedError, match="closed"):
+        await submit_file(yusuf, report, work)
+    with pytest.raises(CommandRejectedError, match="closed"):
+        await start_attempt(yusuf, quiz)
 
 
 @pytest.mark.parametrize("has_due_date", [True, False])
-def test_copies_and_posts_shift_every_date(classroom: Classroom, has_due_date: bool) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        now = await this_minute(staff)
-        dates = now + DAY, now + 2 * DAY if has_due_date else NO_DUE_DATE, now + 3 * DAY
-        await publish_both(classroom, *dates)
-        preview = await copy.preview_copy(staff, course=classroom.course, days=7, setup_ms=None)
-        copied, _result = await copy.copy_course(staff, plan=preview, content=COURSE)
-        posted = (await create_course(staff, COURSE)).record_id
-        plan = await load_plan(staff, classroom.course)
-        assert not (await post_items(staff, plan, plan.items, posted, 7, lambda *_progress: None)).failed
-        expected = tuple(shift_by_days(date, 7, staff.zone)[0] for date in dates)
-        for course in (copied, posted):
-            shifted = await dates_in(staff, course)
-            assert shifted["Report"] == shifted["Quiz"] == expected
-
-    asyncio.run(scenario())
+@async_test
+async def test_copies_and_posts_shift_every_date(classroom: Classroom, has_due_date: bool) -> None:
+    staff = classroom.instructor
+    now = await this_minute(staff)
+    dates = now + DAY, now + 2 * DAY if has_due_date else NO_DUE_DATE, now + 3 * DAY
+    await publish_both(classroom, *dates)
+    preview = await copy.preview_copy(staff, course=classroom.course, days=7, setup_ms=None)
+    copied, _result = await copy.copy_course(staff, plan=preview, content=COURSE)
+    posted = (await create_course(staff, COURSE)).record_id
+    plan = await load_plan(staff, classroom.course)
+    assert not (await post_items(staff, plan, plan.items, posted, 7, lambda *_progress: None)).failed
+    expected = tuple(shift_by_days(date, 7, staff.zone)[0] for date in dates)
+    for course in (copied, posted):
+        shifted = await dates_in(staff, course)
+        assert shifted["Report"] == shifted["Quiz"] == expected
 
 
-def test_draft_with_dates_out_of_order_cannot_be_scheduled(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        content = (await get_assignment(staff, classroom.assignment)).content
-        content = replace(content, closes=content.due - DAY)
-        with pytest.raises(InvalidInputError, match="closing date is before the due date"):
-            await drafts.save_draft(staff, course=classroom.course, content=content, publish_at=content.due)
-
-    asyncio.run(scenario())
+@async_test
+async def test_draft_with_dates_out_of_order_cannot_be_scheduled(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    content = (await get_assignment(staff, classroom.assignment)).content
+    content = replace(content, closes=content.due - DAY)
+    with pytest.raises(InvalidInputError, match="closing date is before the due date"):
+        await drafts.save_draft(staff, course=classroom.course, content=content, publish_at=content.due)
 
 
 def test_import_shifts_every_date_or_reports_it(classroom: Classroom, tmp_path: Path) -> None:

@@ -29,6 +29,7 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.node.launcher import node_command
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.grades.gradebook import add_column, edit, load, paste, percents, release, set_scheme
 from tests.support.quizzes.exams import open_exam
@@ -53,26 +54,26 @@ async def take(room: Classroom, quiz: int, answer: str, student: int = 0) -> Non
     await release(room, quiz)
 
 
-def test_rescale_is_one_reversible_write_and_covers_grades_that_arrive_later(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, work = classroom.instructor, classroom.assignment
-        await paste(classroom, "17.99")
-        await release(classroom, work)
-        first, stale = (await load_grading_list(staff, assignment=work)).rows
-        await edit(classroom, work, points=300)
-        assert await seen(classroom, work) == (270, 300)
-        assert (await load(classroom)).lines[0].cells[0].record == first.grade, "nothing to interrupt"
-        await save_grade_draft(staff, assignment=work, row=stale, points=1000, feedback="")
-        await release(classroom, work)
-        assert await percents(classroom) == [9000, 5000]
-        await paste(classroom, "\n3")
-        await release(classroom, work)
-        await edit(classroom, work, points=2000)
-        assert await seen(classroom, work) == (1799, 2000)
-        await edit(classroom, work, points=4000, rescale=False)
-        assert await percents(classroom) == [4498, 5000]
-
-    asyncio.run(scenario())
+@async_test
+async def test_rescale_is_one_reversible_write_and_covers_grades_that_arrive_later(
+    classroom: Classroom,
+) -> None:
+    staff, work = classroom.instructor, classroom.assignment
+    await paste(classroom, "17.99")
+    await release(classroom, work)
+    first, stale = (await load_grading_list(staff, assignment=work)).rows
+    await edit(classroom, work, points=300)
+    assert await seen(classroom, work) == (270, 300)
+    assert (await load(classroom)).lines[0].cells[0].record == first.grade, "nothing to interrupt"
+    await save_grade_draft(staff, assignment=work, row=stale, points=1000, feedback="")
+    await release(classroom, work)
+    assert await percents(classroom) == [9000, 5000]
+    await paste(classroom, "\n3")
+    await release(classroom, work)
+    await edit(classroom, work, points=2000)
+    assert await seen(classroom, work) == (1799, 2000)
+    await edit(classroom, work, points=4000, rescale=False)
+    assert await percents(classroom) == [4498, 5000]
 
 
 def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom) -> None:
@@ -105,21 +106,19 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
     asyncio.run(scenario())
 
 
-def test_rescaled_quiz_scores_earlier_and_later_attempts_alike(classroom: Classroom) -> None:
+@async_test
+async def test_rescaled_quiz_scores_earlier_and_later_attempts_alike(classroom: Classroom) -> None:
     maximum = 7000
 
-    async def scenario() -> None:
-        quiz = (
-            await open_exam(classroom.instructor, classroom.course, key=sample_quiz("short_answer"))
-        ).assignment
-        await take(classroom, quiz, "Lisbon")
-        await edit(classroom, quiz, points=maximum)
-        await QuizScorer(classroom.instructor, quiz).score()
-        assert await seen(classroom, quiz) == (maximum, maximum)
-        await take(classroom, quiz, "Lisbon", student=1)
-        assert await percents(classroom) == [10_000, 10_000]
-
-    asyncio.run(scenario())
+    quiz = (
+        await open_exam(classroom.instructor, classroom.course, key=sample_quiz("short_answer"))
+    ).assignment
+    await take(classroom, quiz, "Lisbon")
+    await edit(classroom, quiz, points=maximum)
+    await QuizScorer(classroom.instructor, quiz).score()
+    assert await seen(classroom, quiz) == (maximum, maximum)
+    await take(classroom, quiz, "Lisbon", student=1)
+    assert await percents(classroom) == [10_000, 10_000]
 
 
 def test_students_history_matches_each_preview_and_gives_the_reason(
@@ -178,100 +177,88 @@ def test_students_history_matches_each_preview_and_gives_the_reason(
     asyncio.run(scenario())
 
 
-def test_each_attempt_has_its_own_late_deduction(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, node = classroom.instructor, classroom.school.nodes[0]
-        await set_scheme(classroom, GradingScheme(late=LatePolicy(5000)))
-        key = sample_quiz("short_answer", settings=QuizSettings(attempts=2))
-        quiz = (await open_exam(staff, classroom.course, key=key)).assignment
-        await take(classroom, quiz, "Lisbon")
-        await take(classroom, quiz, "", student=1)
-        await edit(classroom, quiz, due=await staff.now_ms())
-        node.stop()
-        node.command = node_command(ahead_ms=61_000)
-        await node.restart()
-        await take(classroom, quiz, "")
-        await take(classroom, quiz, "Lisbon", student=1)
-        assert await percents(classroom) == [10_000, 5000]
-        assert await seen(classroom, quiz) == (key.points, key.points)
-
-    asyncio.run(scenario())
+@async_test
+async def test_each_attempt_has_its_own_late_deduction(classroom: Classroom) -> None:
+    staff, node = classroom.instructor, classroom.school.nodes[0]
+    await set_scheme(classroom, GradingScheme(late=LatePolicy(5000)))
+    key = sample_quiz("short_answer", settings=QuizSettings(attempts=2))
+    quiz = (await open_exam(staff, classroom.course, key=key)).assignment
+    await take(classroom, quiz, "Lisbon")
+    await take(classroom, quiz, "", student=1)
+    await edit(classroom, quiz, due=await staff.now_ms())
+    node.stop()
+    node.command = node_command(ahead_ms=61_000)
+    await node.restart()
+    await take(classroom, quiz, "")
+    await take(classroom, quiz, "Lisbon", student=1)
+    assert await percents(classroom) == [10_000, 5000]
+    assert await seen(classroom, quiz) == (key.points, key.points)
 
 
-def test_preview_of_overdue_work_leaves_out_former_students(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, number = classroom.instructor, classroom.course
-        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
-        await course.unenrol(staff, course=number, student=classroom.students[0].person.number)
-        before = await changes.load_baseline(staff, number)
-        row = await course.get_assignment(staff, await new_assignment(classroom, due_in_ms=-HOUR_MS))
-        (actual,) = changes.compare(before, await changes.load_baseline(staff, number))
-        publish = changes.add_assignment(row.content, GradeItemRule(row.stable_id))
-        assert changes.find_changes(before, [publish], await staff.now_ms()) == [actual]
-
-    asyncio.run(scenario())
+@async_test
+async def test_preview_of_overdue_work_leaves_out_former_students(classroom: Classroom) -> None:
+    staff, number = classroom.instructor, classroom.course
+    await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+    await course.unenrol(staff, course=number, student=classroom.students[0].person.number)
+    before = await changes.load_baseline(staff, number)
+    row = await course.get_assignment(staff, await new_assignment(classroom, due_in_ms=-HOUR_MS))
+    (actual,) = changes.compare(before, await changes.load_baseline(staff, number))
+    publish = changes.add_assignment(row.content, GradeItemRule(row.stable_id))
+    assert changes.find_changes(before, [publish], await staff.now_ms()) == [actual]
 
 
 @pytest.mark.parametrize("is_archived", [False, True])
-def test_exemption_in_a_past_course_survives_a_passphrase_reset(
+@async_test
+async def test_exemption_in_a_past_course_survives_a_passphrase_reset(
     classroom: Classroom, is_archived: bool
 ) -> None:
-    async def scenario() -> None:
-        staff, admin, school, number = (
-            classroom.instructor,
-            classroom.admin,
-            classroom.school,
-            classroom.course,
-        )
-        (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
-        await new_assignment(classroom, due_in_ms=-HOUR_MS)
-        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
-        await paste(classroom, "EX\t18")
-        await release(classroom, classroom.assignment)
-        if is_archived:
-            await course.archive_course(staff, course=number)
-        else:
-            await course.unenrol(staff, course=number, student=account.person)
-        mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
-        await Rewrapper(staff).run()
-        for session in (staff, mia):
-            (line,) = (
-                await load_gradebook(session, course=number, student=account.person, former=True)
-            ).lines
-            assert line.percent == 9000
-
-    asyncio.run(scenario())
+    staff, admin, school, number = (
+        classroom.instructor,
+        classroom.admin,
+        classroom.school,
+        classroom.course,
+    )
+    (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
+    await new_assignment(classroom, due_in_ms=-HOUR_MS)
+    await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+    await paste(classroom, "EX\t18")
+    await release(classroom, classroom.assignment)
+    if is_archived:
+        await course.archive_course(staff, course=number)
+    else:
+        await course.unenrol(staff, course=number, student=account.person)
+    mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
+    await Rewrapper(staff).run()
+    for session in (staff, mia):
+        (line,) = (await load_gradebook(session, course=number, student=account.person, former=True)).lines
+        assert line.percent == 9000
 
 
-def test_a_correction_after_a_rescale_is_not_scaled_again(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, work = classroom.instructor, classroom.assignment
-        await paste(classroom, "18")
-        await release(classroom, work)
-        await edit(classroom, work, points=1000)
-        row = (await load_grading_list(staff, assignment=work)).rows[0]
-        await regrade(staff, assignment=work, row=row, points=800, feedback="")
-        assert await seen(classroom, work) == (800, 1000)
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_correction_after_a_rescale_is_not_scaled_again(classroom: Classroom) -> None:
+    staff, work = classroom.instructor, classroom.assignment
+    await paste(classroom, "18")
+    await release(classroom, work)
+    await edit(classroom, work, points=1000)
+    row = (await load_grading_list(staff, assignment=work)).rows[0]
+    await regrade(staff, assignment=work, row=row, points=800, feedback="")
+    assert await seen(classroom, work) == (800, 1000)
 
 
 @pytest.mark.parametrize("was_missing", [False, True])
-def test_clearing_points_does_not_move_the_feedback_to_a_newer_version(
+@async_test
+async def test_clearing_points_does_not_move_the_feedback_to_a_newer_version(
     classroom: Classroom, tmp_path: Path, was_missing: bool
 ) -> None:
-    async def scenario() -> None:
-        staff, mia, work = classroom.instructor, classroom.students[0], classroom.assignment
-        if not was_missing:
-            await submit_file(mia, work, pdfs.sample(tmp_path))
-        first = (await load_grading_list(staff, assignment=work)).rows[0]
-        await save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
-        await submit_file(mia, work, pdfs.unique(tmp_path, "second.pdf", 3))
-        book = await load(classroom)
-        cleared = editing.parse_edit(book, book.lines[0], 0, "")
-        assert await editing.save_edits(staff, course=classroom.course, edits=[cleared]) == []
-        row = (await load_grading_list(staff, assignment=work)).rows[0]
-        assert row.saved_grade is not None
-        assert (row.saved_grade.points, row.graded_submission) == (None, first.submission)
-
-    asyncio.run(scenario())
+    staff, mia, work = classroom.instructor, classroom.students[0], classroom.assignment
+    if not was_missing:
+        await submit_file(mia, work, pdfs.sample(tmp_path))
+    first = (await load_grading_list(staff, assignment=work)).rows[0]
+    await save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
+    await submit_file(mia, work, pdfs.unique(tmp_path, "second.pdf", 3))
+    book = await load(classroom)
+    cleared = editing.parse_edit(book, book.lines[0], 0, "")
+    assert await editing.save_edits(staff, course=classroom.course, edits=[cleared]) == []
+    row = (await load_grading_list(staff, assignment=work)).rows[0]
+    assert row.saved_grade is not None
+    assert (row.saved_grade.points, row.graded_submission) == (None, first.submission)

@@ -35,6 +35,7 @@ from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import add_column, paste, percents, plan_paste, release, set_scheme
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
@@ -73,258 +74,234 @@ def in_order(transfer: grade_transfers.GradeTransfer) -> dict[int, int]:
     return {grade.item: item.id for grade, item in zip(transfer.grades, transfer.book.items, strict=True)}
 
 
-def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroom) -> None:
+@async_test
+async def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroom) -> None:
     def crash(done: int) -> None:
         if done:
             raise InterruptedError
 
-    async def scenario() -> None:
-        new, mia = await move_mia(classroom), classroom.students[0]
-        await course.archive_course(classroom.admin, course=classroom.course)
-        await offer(classroom, new)
-        transfer = await opened(new.instructor)
-        assert transfer.mapping == {}, "no titles match"
-        with pytest.raises(InvalidInputError, match="different column"):
-            await grade_transfers.accept_offer(
-                new.instructor, transfer, dict.fromkeys(in_order(transfer), new.assignment)
-            )
-        assert await percents(new, mia) == [None]
-        with pytest.raises(InterruptedError):
-            await grade_transfers.accept_offer(
-                new.instructor, transfer, in_order(transfer), on_progress=crash
-            )
-        assert await percents(new, mia) == [9000]
-        (first,) = (await load_grading_list(new.instructor, assignment=new.assignment)).rows
-
-        (node,) = classroom.school.nodes
-        node.kill()
-        await node.restart()
-        await wait_for_voters((node,))
-        ines = await sign_in(classroom.school, "ines")
-        transfer = await opened(ines)
-        await grade_transfers.accept_offer(ines, transfer, transfer.mapping)
-        assert await percents(new, ines) == [7200]  # 18 + 18 of 50
-        (row,) = (await load_grading_list(ines, assignment=new.assignment)).rows
-        assert row.released == first.released
-        assert row.released_grade is not None
-        assert row.released_grade.feedback.startswith("Transferred from")
-        assert await grade_transfers.list_offers(ines) == []
-        omar = await sign_in(classroom.school, "omar")
-        book = await load_gradebook(omar, course=classroom.course, former=True)
-        assert [(line.former, line.percent) for line in book.lines] == [(False, None), (True, 8000)]
-
-    asyncio.run(scenario())
-
-
-def test_late_penalties_and_exemptions_are_offered(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        mia = classroom.students[0]
-        overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
-        await submit_file(mia, overdue, pdfs.sample(tmp_path))
-        await set_scheme(classroom, GradingScheme(late=LatePolicy(1000)))
-        await paste(classroom, "18\tEX")
-        await release(classroom, overdue)
-        offered = await grade_transfers.list_offerable(
-            classroom.instructor, course=classroom.course, student=mia.person.number
+    new, mia = await move_mia(classroom), classroom.students[0]
+    await course.archive_course(classroom.admin, course=classroom.course)
+    await offer(classroom, new)
+    transfer = await opened(new.instructor)
+    assert transfer.mapping == {}, "no titles match"
+    with pytest.raises(InvalidInputError, match="different column"):
+        await grade_transfers.accept_offer(
+            new.instructor, transfer, dict.fromkeys(in_order(transfer), new.assignment)
         )
-        assert list(map(grade_transfers.format_offered, offered)) == ["16 / 20", "Exempt"]
+    assert await percents(new, mia) == [None]
+    with pytest.raises(InterruptedError):
+        await grade_transfers.accept_offer(new.instructor, transfer, in_order(transfer), on_progress=crash)
+    assert await percents(new, mia) == [9000]
+    (first,) = (await load_grading_list(new.instructor, assignment=new.assignment)).rows
 
-    asyncio.run(scenario())
+    (node,) = classroom.school.nodes
+    node.kill()
+    await node.restart()
+    await wait_for_voters((node,))
+    ines = await sign_in(classroom.school, "ines")
+    transfer = await opened(ines)
+    await grade_transfers.accept_offer(ines, transfer, transfer.mapping)
+    assert await percents(new, ines) == [7200]  # 18 + 18 of 50
+    (row,) = (await load_grading_list(ines, assignment=new.assignment)).rows
+    assert row.released == first.released
+    assert row.released_grade is not None
+    assert row.released_grade.feedback.startswith("Transferred from")
+    assert await grade_transfers.list_offers(ines) == []
+    omar = await sign_in(classroom.school, "omar")
+    book = await load_gradebook(omar, course=classroom.course, former=True)
+    assert [(line.former, line.percent) for line in book.lines] == [(False, None), (True, 8000)]
 
 
-def test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course(
+@async_test
+async def test_late_penalties_and_exemptions_are_offered(classroom: Classroom, tmp_path: Path) -> None:
+    mia = classroom.students[0]
+    overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+    await submit_file(mia, overdue, pdfs.sample(tmp_path))
+    await set_scheme(classroom, GradingScheme(late=LatePolicy(1000)))
+    await paste(classroom, "18\tEX")
+    await release(classroom, overdue)
+    offered = await grade_transfers.list_offerable(
+        classroom.instructor, course=classroom.course, student=mia.person.number
+    )
+    assert list(map(grade_transfers.format_offered, offered)) == ["16 / 20", "Exempt"]
+
+
+@async_test
+async def test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        new, mia = await move_mia(classroom), classroom.students[0]
-        await set_scheme(new, GradingScheme(late=LatePolicy(1000)))
-        new.assignment = await new_assignment(new, due_in_ms=-HOUR_MS)
-        await submit_file(mia, new.assignment, pdfs.sample(tmp_path))
-        await offer(classroom, new)
-        transfer = await opened(new.instructor)
-        await grade_transfers.accept_offer(
-            new.instructor, transfer, {transfer.grades[0].item: new.assignment}
-        )
-        assert await percents(new, mia) == [9000]
-        await paste(new, "19")
-        await release(new, new.assignment)
-        assert await percents(new, mia) == [9500]
-
-    asyncio.run(scenario())
+    new, mia = await move_mia(classroom), classroom.students[0]
+    await set_scheme(new, GradingScheme(late=LatePolicy(1000)))
+    new.assignment = await new_assignment(new, due_in_ms=-HOUR_MS)
+    await submit_file(mia, new.assignment, pdfs.sample(tmp_path))
+    await offer(classroom, new)
+    transfer = await opened(new.instructor)
+    await grade_transfers.accept_offer(new.instructor, transfer, {transfer.grades[0].item: new.assignment})
+    assert await percents(new, mia) == [9000]
+    await paste(new, "19")
+    await release(new, new.assignment)
+    assert await percents(new, mia) == [9500]
 
 
-def test_zeros_for_missing_work_are_offered_and_can_be_left_out(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        omar, mia = classroom.instructor, classroom.students[0].person.number
-        overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
-        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
-        await paste(classroom, "18", column=1)
-        await release(classroom, classroom.assignment)
-        created = await course.create_course(omar, Course("8C", "8C", ""))
-        new = replace(classroom, course=created.record_id)
-        for _column in range(2):
-            await new_assignment(new)
-        await course.enrol(omar, course=new.course, students=(mia,))
-        await course.unenrol(omar, course=classroom.course, student=mia)
+@async_test
+async def test_zeros_for_missing_work_are_offered_and_can_be_left_out(classroom: Classroom) -> None:
+    omar, mia = classroom.instructor, classroom.students[0].person.number
+    overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+    await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+    await paste(classroom, "18", column=1)
+    await release(classroom, classroom.assignment)
+    created = await course.create_course(omar, Course("8C", "8C", ""))
+    new = replace(classroom, course=created.record_id)
+    for _column in range(2):
+        await new_assignment(new)
+    await course.enrol(omar, course=new.course, students=(mia,))
+    await course.unenrol(omar, course=classroom.course, student=mia)
 
-        await grade_transfers.offer_grades(
-            omar, course=classroom.course, student=mia, target=new.course, items=[classroom.assignment]
-        )
-        assert overdue not in {grade.item for grade in (await opened(omar)).grades}
-        await offer(classroom, new)
-        transfer = await opened(omar)
-        assert list(map(grade_transfers.format_offered, transfer.grades)) == ["0 / 20 (missing)", "18 / 20"]
-        await grade_transfers.accept_offer(omar, transfer, in_order(transfer))
-        assert await percents(new) == [4500]
-
-    asyncio.run(scenario())
+    await grade_transfers.offer_grades(
+        omar, course=classroom.course, student=mia, target=new.course, items=[classroom.assignment]
+    )
+    assert overdue not in {grade.item for grade in (await opened(omar)).grades}
+    await offer(classroom, new)
+    transfer = await opened(omar)
+    assert list(map(grade_transfers.format_offered, transfer.grades)) == ["0 / 20 (missing)", "18 / 20"]
+    await grade_transfers.accept_offer(omar, transfer, in_order(transfer))
+    assert await percents(new) == [4500]
 
 
 @pytest.mark.parametrize(
     ("is_offered", "before", "after"), [(True, 0, 50), (True, 25, 50), (True, 100, 100), (False, 0, 0)]
 )
-def test_extra_time_follows_the_student(
+@async_test
+async def test_extra_time_follows_the_student(
     classroom: Classroom, is_offered: bool, before: int, after: int
 ) -> None:
-    async def scenario() -> None:
-        omar, mia = classroom.instructor, classroom.students[0]
-        number = mia.person.number
-        await timing.set_extra_time(omar, classroom.course, {number: 50})
-        new = await move_mia(classroom)
-        await timing.set_extra_time(new.instructor, new.course, {number: before})
-        await grade_transfers.offer_grades(
-            omar,
-            course=classroom.course,
-            student=number,
-            target=new.course,
-            items=[] if is_offered else None,
-            extra_time=is_offered,
-        )
-        await grade_transfers.accept_offer(new.instructor, await opened(new.instructor), {})
-        assert await timing.load_own_extra_time(mia, new.course) == after
-
-    asyncio.run(scenario())
+    omar, mia = classroom.instructor, classroom.students[0]
+    number = mia.person.number
+    await timing.set_extra_time(omar, classroom.course, {number: 50})
+    new = await move_mia(classroom)
+    await timing.set_extra_time(new.instructor, new.course, {number: before})
+    await grade_transfers.offer_grades(
+        omar,
+        course=classroom.course,
+        student=number,
+        target=new.course,
+        items=[] if is_offered else None,
+        extra_time=is_offered,
+    )
+    await grade_transfers.accept_offer(new.instructor, await opened(new.instructor), {})
+    assert await timing.load_own_extra_time(mia, new.course) == after
 
 
-def test_ledger_does_not_show_that_a_transferred_student_has_no_extra_time(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        new = await move_mia(classroom)
-        await offer(classroom, new)
-        await grade_transfers.accept_offer(new.instructor, await opened(new.instructor), {})
-        rows = await new.instructor.query(list_records, ExtraTime.TYPE, 0, new.course)
-        assert classroom.students[0].person.number in {row.student for row in rows}
-
-    asyncio.run(scenario())
-
-
-def test_a_new_offer_replaces_an_open_one(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        new, mia = await move_mia(classroom), classroom.students[0].person.number
-        offered = await grade_transfers.list_offerable(
-            classroom.instructor, course=classroom.course, student=mia
-        )
-        await grade_transfers.offer_grades(
-            classroom.instructor,
-            course=classroom.course,
-            student=mia,
-            target=new.course,
-            items=[offered[0].item],
-        )
-        assert (await opened(new.instructor)).grades == offered[:1]
-        await offer(classroom, new)
-        assert (await opened(new.instructor)).grades == offered
-
-    asyncio.run(scenario())
+@async_test
+async def test_ledger_does_not_show_that_a_transferred_student_has_no_extra_time(
+    classroom: Classroom,
+) -> None:
+    new = await move_mia(classroom)
+    await offer(classroom, new)
+    await grade_transfers.accept_offer(new.instructor, await opened(new.instructor), {})
+    rows = await new.instructor.query(list_records, ExtraTime.TYPE, 0, new.course)
+    assert classroom.students[0].person.number in {row.student for row in rows}
 
 
-def test_teaching_administrator_reads_only_what_is_offered_to_their_course(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        new, omar, mia = await move_mia(classroom), classroom.instructor, classroom.students[0]
+@async_test
+async def test_a_new_offer_replaces_an_open_one(classroom: Classroom) -> None:
+    new, mia = await move_mia(classroom), classroom.students[0].person.number
+    offered = await grade_transfers.list_offerable(classroom.instructor, course=classroom.course, student=mia)
+    await grade_transfers.offer_grades(
+        classroom.instructor,
+        course=classroom.course,
+        student=mia,
+        target=new.course,
+        items=[offered[0].item],
+    )
+    assert (await opened(new.instructor)).grades == offered[:1]
+    await offer(classroom, new)
+    assert (await opened(new.instructor)).grades == offered
+
+
+@async_test
+async def test_teaching_administrator_reads_only_what_is_offered_to_their_course(
+    classroom: Classroom,
+) -> None:
+    new, omar, mia = await move_mia(classroom), classroom.instructor, classroom.students[0]
+    with pytest.raises(CannotDecryptError):
+        await offer(replace(classroom, instructor=classroom.admin), new)
+    await paste(classroom, "9")
+    await release(classroom, classroom.assignment)
+    with pytest.raises(CommandRejectedError):
+        await offer(classroom, new, student=1)  # Yusuf has not moved.
+    third = (await course.create_course(omar, Course("8D", "8D", ""))).record_id
+    await course.enrol(omar, course=third, students=(mia.person.number,))
+    await offer(classroom, replace(classroom, course=third))
+    transfer = await opened(omar)
+    (record,) = await omar.query(get_records, (transfer.row.offer,), third)
+    for outsider in (classroom.admin, mia):
         with pytest.raises(CannotDecryptError):
-            await offer(replace(classroom, instructor=classroom.admin), new)
-        await paste(classroom, "9")
-        await release(classroom, classroom.assignment)
+            await outsider.decryptor.decrypt_as_staff(record, TransferOffer)
         with pytest.raises(CommandRejectedError):
-            await offer(classroom, new, student=1)  # Yusuf has not moved.
-        third = (await course.create_course(omar, Course("8D", "8D", ""))).record_id
-        await course.enrol(omar, course=third, students=(mia.person.number,))
-        await offer(classroom, replace(classroom, course=third))
-        transfer = await opened(omar)
-        (record,) = await omar.query(get_records, (transfer.row.offer,), third)
-        for outsider in (classroom.admin, mia):
-            with pytest.raises(CannotDecryptError):
-                await outsider.decryptor.decrypt_as_staff(record, TransferOffer)
-            with pytest.raises(CommandRejectedError):
-                await save_record(
-                    outsider,
-                    TransferOffer(transfer.grades),
-                    course=classroom.course,
-                    student=mia.person.number,
-                    slot=third,
-                )
-        await grade_transfers.close_offer(omar, transfer.row)
-        with pytest.raises(InvalidInputError, match="answered or replaced"):
-            await grade_transfers.accept_offer(omar, transfer, {})
-
-    asyncio.run(scenario())
+            await save_record(
+                outsider,
+                TransferOffer(transfer.grades),
+                course=classroom.course,
+                student=mia.person.number,
+                slot=third,
+            )
+    await grade_transfers.close_offer(omar, transfer.row)
+    with pytest.raises(InvalidInputError, match="answered or replaced"):
+        await grade_transfers.accept_offer(omar, transfer, {})
 
 
-def test_transfer_follows_new_keys_and_erasure_and_is_not_copied(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        new, school, admin = await move_mia(classroom), classroom.school, classroom.admin
-        await offer(classroom, new)
-        invitation = await people.add_person(admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR))
-        tom = await school.first_sign_in(school.nodes[0], invitation)
-        await staff.set_staff(admin, course=new.course, people=(tom.person.number,))
-        transfer = await opened(tom)
-        await grade_transfers.accept_offer(tom, transfer, in_order(transfer))
-        (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
-        mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
-        await Rewrapper(tom).run()
-        assert await percents(new, mia) == [7200]
-        history = await load_change_history(mia, course=new.course, student=account.person)
-        assert [past.reason for past in history] == 2 * ["Transferred from another course by Tom"]
+@async_test
+async def test_transfer_follows_new_keys_and_erasure_and_is_not_copied(classroom: Classroom) -> None:
+    new, school, admin = await move_mia(classroom), classroom.school, classroom.admin
+    await offer(classroom, new)
+    invitation = await people.add_person(admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR))
+    tom = await school.first_sign_in(school.nodes[0], invitation)
+    await staff.set_staff(admin, course=new.course, people=(tom.person.number,))
+    transfer = await opened(tom)
+    await grade_transfers.accept_offer(tom, transfer, in_order(transfer))
+    (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
+    mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
+    await Rewrapper(tom).run()
+    assert await percents(new, mia) == [7200]
+    history = await load_change_history(mia, course=new.course, student=account.person)
+    assert [past.reason for past in history] == 2 * ["Transferred from another course by Tom"]
 
-        await offer(classroom, new)
-        for session, number in ((classroom.instructor, classroom.course), (tom, new.course)):
-            plan = await copy.preview_copy(session, course=number, days=365)
-            assert {type(record.content) for record in plan.records} == {ManualColumn}
-        content = await erasure.find_personal_content(admin, person=account.person)
-        await erasure.erase(admin, entries=content.own, reason="Left")
-        assert await grade_transfers.list_offers(tom) == []
-        assert await tom.query(list_records, TransferMapping.TYPE, 0, new.course) == []
-
-    asyncio.run(scenario())
+    await offer(classroom, new)
+    for session, number in ((classroom.instructor, classroom.course), (tom, new.course)):
+        plan = await copy.preview_copy(session, course=number, days=365)
+        assert {type(record.content) for record in plan.records} == {ManualColumn}
+    content = await erasure.find_personal_content(admin, person=account.person)
+    await erasure.erase(admin, entries=content.own, reason="Left")
+    assert await grade_transfers.list_offers(tom) == []
+    assert await tom.query(list_records, TransferMapping.TYPE, 0, new.course) == []
 
 
-def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        omar, mia = classroom.instructor, classroom.students[0]
-        await course.unenrol(omar, course=classroom.course, student=mia.person.number)
-        book = await load_gradebook(omar, course=classroom.course, former=True)
-        edits = plan_paste(book, "mia\t15").edits
-        assert await editing.save_edits(omar, course=classroom.course, edits=edits) == []
-        preview = await preview_release(omar, assignment=classroom.assignment, former=[mia.person.number])
-        await release_grades(omar, preview=preview)
-        (line,) = (await load_gradebook(mia, course=classroom.course, former=True)).lines
-        assert line.percent == 7500
-
-    asyncio.run(scenario())
+@async_test
+async def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Classroom) -> None:
+    omar, mia = classroom.instructor, classroom.students[0]
+    await course.unenrol(omar, course=classroom.course, student=mia.person.number)
+    book = await load_gradebook(omar, course=classroom.course, former=True)
+    edits = plan_paste(book, "mia\t15").edits
+    assert await editing.save_edits(omar, course=classroom.course, edits=edits) == []
+    preview = await preview_release(omar, assignment=classroom.assignment, former=[mia.person.number])
+    await release_grades(omar, preview=preview)
+    (line,) = (await load_gradebook(mia, course=classroom.course, former=True)).lines
+    assert line.percent == 7500
 
 
-def test_former_student_s_quiz_can_be_scored(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        omar, mia = classroom.instructor, classroom.students[0]
-        quiz = await open_exam(omar, classroom.course, key=sample_quiz("short_answer"))
-        attempt = await start_attempt(mia, quiz.assignment)
-        attempt.answer(Response(attempt.prompts[0].item, ("Lisbon",)))
-        await mia.wait_for_outcome(await attempt.submit(), "")
-        await course.unenrol(omar, course=classroom.course, student=mia.person.number)
-        await QuizScorer(omar, quiz.assignment, (mia.person.number,)).score()
-        book = await load_gradebook(omar, course=classroom.course, include_drafts=True, former=True)
-        assert book.lines[-1].percent == 10_000
-
-    asyncio.run(scenario())
+@async_test
+async def test_former_student_s_quiz_can_be_scored(classroom: Classroom) -> None:
+    omar, mia = classroom.instructor, classroom.students[0]
+    quiz = await open_exam(omar, classroom.course, key=sample_quiz("short_answer"))
+    attempt = await start_attempt(mia, quiz.assignment)
+    attempt.answer(Response(attempt.prompts[0].item, ("Lisbon",)))
+    await mia.wait_for_outcome(await attempt.submit(), "")
+    await course.unenrol(omar, course=classroom.course, student=mia.person.number)
+    await QuizScorer(omar, quiz.assignment, (mia.person.number,)).score()
+    book = await load_gradebook(omar, course=classroom.course, include_drafts=True, former=True)
+    assert book.lines[-1].percent == 10_000
 
 
 @pytest.mark.slow
@@ -359,20 +336,18 @@ def test_open_offer_of_an_archived_course_survives_a_restore(classroom: Classroo
 
 
 @pytest.mark.slow
-def test_transfer_lost_in_a_disaster_recovery_is_restored(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        new = await move_mia(classroom)
-        async with abandoned_history(classroom):
-            await offer(classroom, new)
-            transfer = await opened(classroom.admin)
-            await grade_transfers.accept_offer(classroom.admin, transfer, in_order(transfer))
-        omar, ines = [
-            await session_at(classroom.school, classroom.school.nodes[0], name) for name in ("omar", "ines")
-        ]
-        await eventually(lambda: lost_changes.count_lost_changes(omar))
-        assert await restorer.restore_changes(omar, (await lost_changes.load_lost_changes(omar)).own) == {}
-        assert (await opened(ines)).grades == transfer.grades
-        assert await restorer.restore_changes(ines, (await lost_changes.load_lost_changes(ines)).own) == {}
-        assert (await percents(new, ines), await grade_transfers.list_offers(ines)) == ([7200], [])
-
-    asyncio.run(scenario())
+@async_test
+async def test_transfer_lost_in_a_disaster_recovery_is_restored(classroom: Classroom) -> None:
+    new = await move_mia(classroom)
+    async with abandoned_history(classroom):
+        await offer(classroom, new)
+        transfer = await opened(classroom.admin)
+        await grade_transfers.accept_offer(classroom.admin, transfer, in_order(transfer))
+    omar, ines = [
+        await session_at(classroom.school, classroom.school.nodes[0], name) for name in ("omar", "ines")
+    ]
+    await eventually(lambda: lost_changes.count_lost_changes(omar))
+    assert await restorer.restore_changes(omar, (await lost_changes.load_lost_changes(omar)).own) == {}
+    assert (await opened(ines)).grades == transfer.grades
+    assert await restorer.restore_changes(ines, (await lost_changes.load_lost_changes(ines)).own) == {}
+    assert (await percents(new, ines), await grade_transfers.list_offers(ines)) == ([7200], [])

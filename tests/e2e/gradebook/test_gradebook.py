@@ -34,6 +34,7 @@ from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.support.async_tests import async_test
 from tests.support.files.pdf_text import page_text
 from tests.support.grades.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
 from tests.support.polling import eventually
@@ -41,139 +42,125 @@ from tests.support.recovery.orphans import abandoned_history, session_at
 from tests.support.small_school.gradebook import seed_gradebook
 
 
-def test_late_missing_and_exempt_work(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        mia, instructor = classroom.students[0], classroom.instructor
-        overdue = await new_assignment(classroom, due_in_ms=-DAY_MS - HOUR_MS)
-        await submit_file(mia, overdue, pdfs.sample(tmp_path))
-        await set_scheme(classroom, GradingScheme(late=LatePolicy(1000), missing_as_zero=True))
-        await paste(classroom, "18")
-        assert (await load(classroom, mia)).lines[0].cells[0].record is None, "drafts are hidden"
-        await release(classroom, overdue)
-        assert (await percents(classroom), await percents(classroom, mia)) == ([7000, 0], [7000])
-        book = await load(classroom)
-        assert [explain_items(book, line)[0].note for line in book.lines] == [
-            "2 days late: 18 − 4",
-            "Missing",
-        ]
-        await paste(classroom, "\nex")
-        await extensions.grant_extension(
-            instructor, assignment=overdue, students=[mia.person.number], due_ms=await mia.now_ms(), reason=""
-        )
-        assert (await percents(classroom), await percents(classroom, mia)) == ([9000, None], [9000])
-
-    asyncio.run(scenario())
+@async_test
+async def test_late_missing_and_exempt_work(classroom: Classroom, tmp_path: Path) -> None:
+    mia, instructor = classroom.students[0], classroom.instructor
+    overdue = await new_assignment(classroom, due_in_ms=-DAY_MS - HOUR_MS)
+    await submit_file(mia, overdue, pdfs.sample(tmp_path))
+    await set_scheme(classroom, GradingScheme(late=LatePolicy(1000), missing_as_zero=True))
+    await paste(classroom, "18")
+    assert (await load(classroom, mia)).lines[0].cells[0].record is None, "drafts are hidden"
+    await release(classroom, overdue)
+    assert (await percents(classroom), await percents(classroom, mia)) == ([7000, 0], [7000])
+    book = await load(classroom)
+    assert [explain_items(book, line)[0].note for line in book.lines] == [
+        "2 days late: 18 − 4",
+        "Missing",
+    ]
+    await paste(classroom, "\nex")
+    await extensions.grant_extension(
+        instructor, assignment=overdue, students=[mia.person.number], due_ms=await mia.now_ms(), reason=""
+    )
+    assert (await percents(classroom), await percents(classroom, mia)) == ([9000, None], [9000])
 
 
-def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classroom) -> None:
+@async_test
+async def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classroom) -> None:
     def crash(done: int) -> None:
         if done == 2:
             raise InterruptedError
 
-    async def scenario() -> None:
-        instructor, assignment = classroom.instructor, classroom.assignment
-        row = (await load_grading_list(instructor, assignment=assignment)).rows[0]
-        await save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
-        await add_column(classroom)
-        with pytest.raises(InterruptedError):
-            await paste(classroom, "7,5\t1\n8\t2\n", on_progress=crash)
-        assert [await paste(classroom, "7,5\t1\n8\t2\n") for _again in range(2)] == [2, 0]
-        saved = (await load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
-        assert saved is not None
-        assert (saved.points, saved.feedback) == (750, "Good")
-        for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
-            assert await paste(classroom, invalid) == 0
-        for too_large in ("1\n2\n3", "1\t2\t3\t4"):
-            plan = plan_paste(await load(classroom), too_large)
-            assert "do not fit" in plan.warning
-            assert plan.edits == []
-
-    asyncio.run(scenario())
+    instructor, assignment = classroom.instructor, classroom.assignment
+    row = (await load_grading_list(instructor, assignment=assignment)).rows[0]
+    await save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
+    await add_column(classroom)
+    with pytest.raises(InterruptedError):
+        await paste(classroom, "7,5\t1\n8\t2\n", on_progress=crash)
+    assert [await paste(classroom, "7,5\t1\n8\t2\n") for _again in range(2)] == [2, 0]
+    saved = (await load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
+    assert saved is not None
+    assert (saved.points, saved.feedback) == (750, "Good")
+    for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
+        assert await paste(classroom, invalid) == 0
+    for too_large in ("1\n2\n3", "1\t2\t3\t4"):
+        plan = plan_paste(await load(classroom), too_large)
+        assert "do not fit" in plan.warning
+        assert plan.edits == []
 
 
-def test_assistant_edits_their_group_but_not_unseen_grades_or_overrides(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        invitation = await people.add_person(
-            classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
-        )
-        tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        await staff.save_group(
-            classroom.instructor,
-            course=classroom.course,
-            group=None,
-            title="Monday",
-            students=(classroom.students[0].person.number,),
-            assistants=(tom.person.number,),
-        )
-        await add_column(classroom)
-        stale = plan_paste(await load(classroom, tom), "1\t2\t3").edits
-        await paste(classroom, "5\t6")
-        failed = await editing.save_edits(tom, course=classroom.course, edits=stale)
-        assert ["has just changed" in edit.error for edit in failed] == [True, True, False]
-        fresh = plan_paste(await load(classroom, tom), "2", column=1).edits
-        assert await editing.save_edits(tom, course=classroom.course, edits=fresh) == []
-        (line,) = (await load(classroom, tom)).lines
-        assert [cell.latest.points for cell in line.cells] == [500, 200, None]
-
-    asyncio.run(scenario())
+@async_test
+async def test_assistant_edits_their_group_but_not_unseen_grades_or_overrides(classroom: Classroom) -> None:
+    invitation = await people.add_person(
+        classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
+    )
+    tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    await staff.save_group(
+        classroom.instructor,
+        course=classroom.course,
+        group=None,
+        title="Monday",
+        students=(classroom.students[0].person.number,),
+        assistants=(tom.person.number,),
+    )
+    await add_column(classroom)
+    stale = plan_paste(await load(classroom, tom), "1\t2\t3").edits
+    await paste(classroom, "5\t6")
+    failed = await editing.save_edits(tom, course=classroom.course, edits=stale)
+    assert ["has just changed" in edit.error for edit in failed] == [True, True, False]
+    fresh = plan_paste(await load(classroom, tom), "2", column=1).edits
+    assert await editing.save_edits(tom, course=classroom.course, edits=fresh) == []
+    (line,) = (await load(classroom, tom)).lines
+    assert [cell.latest.points for cell in line.cells] == [500, 200, None]
 
 
-def test_records_follow_a_first_sign_in_a_key_reset_a_copy_and_an_erasure(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        instructor, school = classroom.instructor, classroom.school
-        invitation = await people.add_person(
-            classroom.admin, person=people.NewPerson("al", "Al", Role.STUDENT)
-        )
-        (account,) = (row for row in await people.list_accounts(classroom.admin) if row.name == "Al")
-        number = account.person
-        await course.enrol(instructor, course=classroom.course, students=(number,))
-        item = await add_column(classroom)
-        await set_scheme(
-            classroom, GradingScheme(rules=(GradeItemRule(classroom.assignment, None), GradeItemRule(item)))
-        )
-        await paste(classroom, "6\t65\n7", column=1)
-        assert await editing.release_manual_grades(instructor, course=classroom.course, item=item) == 2
-        al = await school.first_sign_in(school.nodes[0], invitation)
-        await Rewrapper(instructor).run()
-        for column, expected in ((item, 6000), (0, 6500)):
-            await editing.release_manual_grades(instructor, course=classroom.course, item=column)
-            assert await percents(classroom, al) == [expected]
+@async_test
+async def test_records_follow_a_first_sign_in_a_key_reset_a_copy_and_an_erasure(classroom: Classroom) -> None:
+    instructor, school = classroom.instructor, classroom.school
+    invitation = await people.add_person(classroom.admin, person=people.NewPerson("al", "Al", Role.STUDENT))
+    (account,) = (row for row in await people.list_accounts(classroom.admin) if row.name == "Al")
+    number = account.person
+    await course.enrol(instructor, course=classroom.course, students=(number,))
+    item = await add_column(classroom)
+    await set_scheme(
+        classroom, GradingScheme(rules=(GradeItemRule(classroom.assignment, None), GradeItemRule(item)))
+    )
+    await paste(classroom, "6\t65\n7", column=1)
+    assert await editing.release_manual_grades(instructor, course=classroom.course, item=item) == 2
+    al = await school.first_sign_in(school.nodes[0], invitation)
+    await Rewrapper(instructor).run()
+    for column, expected in ((item, 6000), (0, 6500)):
+        await editing.release_manual_grades(instructor, course=classroom.course, item=column)
+        assert await percents(classroom, al) == [expected]
 
-        al = await school.first_sign_in(school.nodes[0], await people.reinvite(instructor, person=account))
-        assert (await load(classroom, al)).lines[0].unreadable
-        await Rewrapper(instructor).run()
-        (line,) = (await load(classroom, al)).lines
-        assert (line.percent, line.total and line.total.percent) == (6500, 6000)
+    al = await school.first_sign_in(school.nodes[0], await people.reinvite(instructor, person=account))
+    assert (await load(classroom, al)).lines[0].unreadable
+    await Rewrapper(instructor).run()
+    (line,) = (await load(classroom, al)).lines
+    assert (line.percent, line.total and line.total.percent) == (6500, 6000)
 
-        plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
-        copied, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
-        work, oral = (await load_gradebook(instructor, course=copied)).items
-        assert (work.rule.category, oral.title, oral.id) == (None, "Oral", item)
+    plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
+    copied, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
+    work, oral = (await load_gradebook(instructor, course=copied)).items
+    assert (work.rule.category, oral.title, oral.id) == (None, "Oral", item)
 
-        content = await erasure.find_personal_content(classroom.admin, person=number)
-        await erasure.erase(classroom.admin, entries=content.own, reason="Left")
-        assert await percents(classroom) == [None, 7000, None]
-
-    asyncio.run(scenario())
+    content = await erasure.find_personal_content(classroom.admin, person=number)
+    await erasure.erase(classroom.admin, entries=content.own, reason="Left")
+    assert await percents(classroom) == [None, 7000, None]
 
 
-def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        async with abandoned_history(classroom):
-            await seed_gradebook(
-                classroom.instructor, classroom.course, [classroom.students[0].person.number]
-            )
-            await paste(classroom, "\n55%", column=2)
-            await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
-        session = await session_at(classroom.school, classroom.school.nodes[0], "omar")
-        await eventually(lambda: lost_changes.count_lost_changes(session))
-        lost = (await lost_changes.load_lost_changes(session)).own
-        assert "55% (F)" in [change.total_after for change in await preview_restore(session, lost)]
-        assert await restorer.restore_changes(session, lost) == {}
-        assert await percents(classroom, session) == [8000, 5500]
-        assert (await load(classroom, session)).scheme.weighted
-
-    asyncio.run(scenario())
+@async_test
+async def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+    async with abandoned_history(classroom):
+        await seed_gradebook(classroom.instructor, classroom.course, [classroom.students[0].person.number])
+        await paste(classroom, "\n55%", column=2)
+        await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
+    session = await session_at(classroom.school, classroom.school.nodes[0], "omar")
+    await eventually(lambda: lost_changes.count_lost_changes(session))
+    lost = (await lost_changes.load_lost_changes(session)).own
+    assert "55% (F)" in [change.total_after for change in await preview_restore(session, lost)]
+    assert await restorer.restore_changes(session, lost) == {}
+    assert await percents(classroom, session) == [8000, 5500]
+    assert (await load(classroom, session)).scheme.weighted
 
 
 def test_exports(classroom: Classroom, tmp_path: Path, request: pytest.FixtureRequest) -> None:
@@ -250,55 +237,49 @@ def test_invalid_scale_is_rejected(text: str) -> None:
         settings.parse_scale(text)
 
 
-def test_work_due_before_a_student_joined_is_optional(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        (mia, yusuf), instructor = classroom.students, classroom.instructor
-        await set_scheme(classroom, GradingScheme(late=LatePolicy(5000), missing_as_zero=True))
-        await course.unenrol(instructor, course=classroom.course, student=yusuf.person.number)
-        overdue = await new_assignment(classroom, due_in_ms=-3 * DAY_MS)
-        await course.unenrol(instructor, course=classroom.course, student=mia.person.number)
-        await course.enrol(
-            instructor, course=classroom.course, students=(mia.person.number, yusuf.person.number)
-        )
-        assert await percents(classroom) == [0, None], "enrolling again does not excuse Mia"
-        assert [row.assignment for row in (await load_student_overview(yusuf)).due] == [classroom.assignment]
-        await submit_file(yusuf, overdue, pdfs.sample(tmp_path))
-        await paste(classroom, "\n18")
-        await release(classroom, overdue)
-        assert await percents(classroom, yusuf) == [9000]
-
-    asyncio.run(scenario())
+@async_test
+async def test_work_due_before_a_student_joined_is_optional(classroom: Classroom, tmp_path: Path) -> None:
+    (mia, yusuf), instructor = classroom.students, classroom.instructor
+    await set_scheme(classroom, GradingScheme(late=LatePolicy(5000), missing_as_zero=True))
+    await course.unenrol(instructor, course=classroom.course, student=yusuf.person.number)
+    overdue = await new_assignment(classroom, due_in_ms=-3 * DAY_MS)
+    await course.unenrol(instructor, course=classroom.course, student=mia.person.number)
+    await course.enrol(instructor, course=classroom.course, students=(mia.person.number, yusuf.person.number))
+    assert await percents(classroom) == [0, None], "enrolling again does not excuse Mia"
+    assert [row.assignment for row in (await load_student_overview(yusuf)).due] == [classroom.assignment]
+    await submit_file(yusuf, overdue, pdfs.sample(tmp_path))
+    await paste(classroom, "\n18")
+    await release(classroom, overdue)
+    assert await percents(classroom, yusuf) == [9000]
 
 
-def test_no_export_shows_an_unreadable_grade_as_a_blank(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        await set_scheme(classroom, GradingScheme(scale=settings.parse_scale("A 50\nF 0")))
-        await paste(classroom, "18\t70%")
-        await release(classroom, classroom.assignment)
-        await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
-        (account,) = (row for row in await people.list_accounts(classroom.admin) if row.username == "omar")
-        invitation = await people.reinvite(classroom.admin, person=account)
-        locked = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        book, path = await load(classroom, locked), tmp_path / "export.csv"
+@async_test
+async def test_no_export_shows_an_unreadable_grade_as_a_blank(classroom: Classroom, tmp_path: Path) -> None:
+    await set_scheme(classroom, GradingScheme(scale=settings.parse_scale("A 50\nF 0")))
+    await paste(classroom, "18\t70%")
+    await release(classroom, classroom.assignment)
+    await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
+    (account,) = (row for row in await people.list_accounts(classroom.admin) if row.username == "omar")
+    invitation = await people.reinvite(classroom.admin, person=account)
+    locked = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    book, path = await load(classroom, locked), tmp_path / "export.csv"
 
-        for layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
-            with pytest.raises(CannotDecryptError, match=book.lines[0].name):
-                await export_gradebook(book, path, layout)
-        assert not path.exists()
-        with pytest.raises(CannotDecryptError):
-            await create_report(locked, book, book.lines[0])
+    for layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
+        with pytest.raises(CannotDecryptError, match=book.lines[0].name):
+            await export_gradebook(book, path, layout)
+    assert not path.exists()
+    with pytest.raises(CannotDecryptError):
+        await create_report(locked, book, book.lines[0])
 
-        await export_gradebook(book, path)
-        _headings, graded, ungraded = csv.reader(path.read_text("utf-8-sig").splitlines())
-        assert set(graded[2:-1]) == {"UNREADABLE"}
-        assert "UNREADABLE" not in ungraded
-        workbook = await export_gradebook(book, tmp_path / "export.xlsx", GradebookFormat.XLSX)
-        assert [cell.value for cell in load_workbook(workbook).worksheets[0][2]][2:-1] == graded[2:-1]
+    await export_gradebook(book, path)
+    _headings, graded, ungraded = csv.reader(path.read_text("utf-8-sig").splitlines())
+    assert set(graded[2:-1]) == {"UNREADABLE"}
+    assert "UNREADABLE" not in ungraded
+    workbook = await export_gradebook(book, tmp_path / "export.xlsx", GradebookFormat.XLSX)
+    assert [cell.value for cell in load_workbook(workbook).worksheets[0][2]][2:-1] == graded[2:-1]
 
-        await export_grades(locked, assignment=classroom.assignment, path=path)
-        rows = csv.DictReader(path.read_text("utf-8-sig").splitlines())
-        assert [(row["points"], row["state"]) for row in rows] == [("UNREADABLE", "released"), ("", "none")]
-        plan = await preview_import(locked, assignment=classroom.assignment, path=path)
-        assert {line.state for line in plan.lines} == {"same"}
-
-    asyncio.run(scenario())
+    await export_grades(locked, assignment=classroom.assignment, path=path)
+    rows = csv.DictReader(path.read_text("utf-8-sig").splitlines())
+    assert [(row["points"], row["state"]) for row in rows] == [("UNREADABLE", "released"), ("", "none")]
+    plan = await preview_import(locked, assignment=classroom.assignment, path=path)
+    assert {line.state for line in plan.lines} == {"same"}

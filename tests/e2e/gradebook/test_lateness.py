@@ -1,6 +1,5 @@
 """The late policy's settings on a real node with a controlled clock."""
 
-import asyncio
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -38,6 +37,7 @@ from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import COURSE, ONE_NODE, Classroom, copy_classroom
 from tests.gateway.support import open_home
 from tests.node.launcher import node_command, set_clock
+from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import edit, load, percents, release, set_scheme
 from tests.support.grades.terms import define_terms
 from tests.support.quizzes.exams import open_exam
@@ -121,33 +121,31 @@ def sitting(templates: Templates, tmp_path: Path) -> Iterator[Sitting]:
         yield Sitting(room, tmp_path / "clock")
 
 
-def test_excusing_extra_time_is_previewed_and_shown_in_the_history(sitting: Sitting) -> None:
-    async def scenario() -> None:
-        room, student = sitting.room, sitting.room.students[0]
-        quiz = await sitting.publish(OLD, due_in_minutes=45)
-        await sitting.give_extra_time(50)
-        await sitting.submit(await sitting.start(), after_minutes=55)
-        await sitting.grade()
-        assert (await sitting.total(), await sitting.is_late()) == (8000, True)
+@async_test
+async def test_excusing_extra_time_is_previewed_and_shown_in_the_history(sitting: Sitting) -> None:
+    room, student = sitting.room, sitting.room.students[0]
+    quiz = await sitting.publish(OLD, due_in_minutes=45)
+    await sitting.give_extra_time(50)
+    await sitting.submit(await sitting.start(), after_minutes=55)
+    await sitting.grade()
+    assert (await sitting.total(), await sitting.is_late()) == (8000, True)
 
-        (change,) = await changes.preview_changes(room.instructor, room.course, changes.set_scheme(NEW))
-        assert (change.total_before, change.total_after) == ("80%", "100%")
-        await set_scheme(room, NEW)
-        assert (await sitting.total(), await sitting.is_late()) == (10_000, False)
-        latest, *_ = await load_change_history(student, course=room.course, student=student.person.number)
-        assert (latest.reason, latest.change) == ("Rule for extra time changed", change)
+    (change,) = await changes.preview_changes(room.instructor, room.course, changes.set_scheme(NEW))
+    assert (change.total_before, change.total_after) == ("80%", "100%")
+    await set_scheme(room, NEW)
+    assert (await sitting.total(), await sitting.is_late()) == (10_000, False)
+    latest, *_ = await load_change_history(student, course=room.course, student=student.person.number)
+    assert (latest.reason, latest.change) == ("Rule for extra time changed", change)
 
-        grading_list = await load_submission_list(room.instructor, assignment=quiz.assignment)
-        effects = describe_due_date_change(
-            grading_list, grading_list.row.content.due + MINUTE, grading_list.now_ms
-        )
-        assert not any("late" in effect for effect in effects)
-        async with open_home(room) as home:
-            phone = await home.pair(student)
-            assert await percents(room, phone) == [10_000]
-            assert await load_own_grades(phone) == await load_own_grades(student)
-
-    asyncio.run(scenario())
+    grading_list = await load_submission_list(room.instructor, assignment=quiz.assignment)
+    effects = describe_due_date_change(
+        grading_list, grading_list.row.content.due + MINUTE, grading_list.now_ms
+    )
+    assert not any("late" in effect for effect in effects)
+    async with open_home(room) as home:
+        phone = await home.pair(student)
+        assert await percents(room, phone) == [10_000]
+        assert await load_own_grades(phone) == await load_own_grades(student)
 
 
 @pytest.mark.parametrize(
@@ -161,109 +159,95 @@ def test_excusing_extra_time_is_previewed_and_shown_in_the_history(sitting: Sitt
         (-5, 50, 0, 0, 5, True),
     ],
 )
-def test_only_the_granted_minutes_are_excused(
+@async_test
+async def test_only_the_granted_minutes_are_excused(
     sitting: Sitting, due_in_minutes: int, percent: int, added: int, refunded: int, taken: int, is_late: bool
 ) -> None:
-    async def scenario() -> None:
-        staff, students = sitting.room.instructor, (sitting.room.students[0].person.number,)
-        quiz = await sitting.publish(NEW, due_in_minutes)
-        await sitting.give_extra_time(percent)
-        attempt = await sitting.start()
-        for minutes, is_refund in ((added, False), (refunded, True)):
-            if minutes:
-                await staff.send(AttemptExtend(quiz.assignment, students, minutes, is_refund), label="")
-        await sitting.submit(attempt, taken)
-        assert await sitting.is_late() == is_late
-        await sitting.grade()
-        assert await sitting.total() == (8000 if is_late else 10_000)
-
-    asyncio.run(scenario())
+    staff, students = sitting.room.instructor, (sitting.room.students[0].person.number,)
+    quiz = await sitting.publish(NEW, due_in_minutes)
+    await sitting.give_extra_time(percent)
+    attempt = await sitting.start()
+    for minutes, is_refund in ((added, False), (refunded, True)):
+        if minutes:
+            await staff.send(AttemptExtend(quiz.assignment, students, minutes, is_refund), label="")
+    await sitting.submit(attempt, taken)
+    assert await sitting.is_late() == is_late
+    await sitting.grade()
+    assert await sitting.total() == (8000 if is_late else 10_000)
 
 
 @pytest.mark.parametrize(("before", "after", "total"), [(50, 0, 10_000), (0, 50, 8000)])
-def test_changing_extra_time_leaves_past_attempts_alone(
+@async_test
+async def test_changing_extra_time_leaves_past_attempts_alone(
     sitting: Sitting, before: int, after: int, total: int
 ) -> None:
-    async def scenario() -> None:
-        await sitting.publish(NEW, due_in_minutes=25)
-        await sitting.give_extra_time(before)
-        await sitting.submit(await sitting.start(), after_minutes=35)
-        await sitting.grade()
-        await sitting.give_extra_time(after)
-        assert await sitting.total() == total
-
-    asyncio.run(scenario())
+    await sitting.publish(NEW, due_in_minutes=25)
+    await sitting.give_extra_time(before)
+    await sitting.submit(await sitting.start(), after_minutes=35)
+    await sitting.grade()
+    await sitting.give_extra_time(after)
+    assert await sitting.total() == total
 
 
-def test_reopened_attempt_is_as_late_as_its_first_submission(sitting: Sitting) -> None:
-    async def scenario() -> None:
-        room = sitting.room
-        quiz = await sitting.publish(NEW, due_in_minutes=45)
-        await sitting.give_extra_time(50)
-        await sitting.submit(await sitting.start(), after_minutes=55)
-        await proctoring.reopen_attempts(room.instructor, quiz, [room.students[0].person.number])
-        await sitting.submit(await sitting.start(), after_minutes=2 * DAY // MINUTE)
-        await sitting.grade()
-        assert (await sitting.total(), await sitting.is_late()) == (10_000, False)
-
-    asyncio.run(scenario())
+@async_test
+async def test_reopened_attempt_is_as_late_as_its_first_submission(sitting: Sitting) -> None:
+    room = sitting.room
+    quiz = await sitting.publish(NEW, due_in_minutes=45)
+    await sitting.give_extra_time(50)
+    await sitting.submit(await sitting.start(), after_minutes=55)
+    await proctoring.reopen_attempts(room.instructor, quiz, [room.students[0].person.number])
+    await sitting.submit(await sitting.start(), after_minutes=2 * DAY // MINUTE)
+    await sitting.grade()
+    assert (await sitting.total(), await sitting.is_late()) == (10_000, False)
 
 
-def test_total_is_withheld_while_extra_time_cannot_be_decrypted(sitting: Sitting) -> None:
-    async def scenario() -> None:
-        room = sitting.room
-        await sitting.publish(NEW, due_in_minutes=45)
-        await sitting.give_extra_time(50)
-        await sitting.submit(await sitting.start(), after_minutes=55)
-        accounts = await people.list_accounts(room.admin)
-        account = next(row for row in accounts if row.person == room.students[0].person.number)
-        invitation = await people.reinvite(room.instructor, person=account)
-        student = room.students[0] = await room.school.first_sign_in(room.school.nodes[0], invitation)
-        await sitting.grade()
-        assert await percents(room, student) == [None]
-        with pytest.raises(CannotDecryptError, match="late deduction"):
-            await load_own_grades(student)
-        await Rewrapper(room.instructor).run()
-        assert await sitting.total() == 10_000
-
-    asyncio.run(scenario())
+@async_test
+async def test_total_is_withheld_while_extra_time_cannot_be_decrypted(sitting: Sitting) -> None:
+    room = sitting.room
+    await sitting.publish(NEW, due_in_minutes=45)
+    await sitting.give_extra_time(50)
+    await sitting.submit(await sitting.start(), after_minutes=55)
+    accounts = await people.list_accounts(room.admin)
+    account = next(row for row in accounts if row.person == room.students[0].person.number)
+    invitation = await people.reinvite(room.instructor, person=account)
+    student = room.students[0] = await room.school.first_sign_in(room.school.nodes[0], invitation)
+    await sitting.grade()
+    assert await percents(room, student) == [None]
+    with pytest.raises(CannotDecryptError, match="late deduction"):
+        await load_own_grades(student)
+    await Rewrapper(room.instructor).run()
+    assert await sitting.total() == 10_000
 
 
-def test_new_and_copied_courses_follow_the_clock_and_excuse_granted_time(sitting: Sitting) -> None:
-    async def scenario() -> None:
-        room, staff = sitting.room, sitting.room.instructor
-        expected = LatePolicy(zone=staff.zone, excuses_granted_time=True)
-        created = (await course.create_course(staff, COURSE)).record_id
-        assert (await load_scheme(staff, created)).late == expected
+@async_test
+async def test_new_and_copied_courses_follow_the_clock_and_excuse_granted_time(sitting: Sitting) -> None:
+    room, staff = sitting.room, sitting.room.instructor
+    expected = LatePolicy(zone=staff.zone, excuses_granted_time=True)
+    created = (await course.create_course(staff, COURSE)).record_id
+    assert (await load_scheme(staff, created)).late == expected
 
-        skipping = LatePolicy(
-            2000, zone=staff.zone, skipped_weekdays=(4,), holidays=parse_holidays("2027-05-01")
+    skipping = LatePolicy(2000, zone=staff.zone, skipped_weekdays=(4,), holidays=parse_holidays("2027-05-01"))
+    for late in (OLD.late, skipping):
+        await set_scheme(room, GradingScheme(late=late))
+        plan = await copy.preview_copy(staff, course=room.course, days=7, setup_ms=None)
+        copied, _result = await copy.copy_course(staff, plan=plan, content=COURSE)
+        assert (await load_scheme(staff, copied)).late == replace(
+            late, zone=staff.zone, excuses_granted_time=True
         )
-        for late in (OLD.late, skipping):
-            await set_scheme(room, GradingScheme(late=late))
-            plan = await copy.preview_copy(staff, course=room.course, days=7, setup_ms=None)
-            copied, _result = await copy.copy_course(staff, plan=plan, content=COURSE)
-            assert (await load_scheme(staff, copied)).late == replace(
-                late, zone=staff.zone, excuses_granted_time=True
-            )
-
-    asyncio.run(scenario())
 
 
-def test_school_holidays_count_as_late_days_unless_the_course_skips_them(sitting: Sitting) -> None:
-    async def scenario() -> None:
-        room = sitting.room
-        await define_terms(room.admin)
-        (year,) = await load_years(room.admin)
-        holiday = Holiday(year.first, year.first + 100)
-        await save_calendar(room.admin, [replace(year, holidays=(holiday,))], loaded=[year])
-        late = LatePolicy(2000, zone=room.admin.zone)
-        await sitting.publish(GradingScheme(late=late), due_in_minutes=10)
-        await sitting.submit(await sitting.start(), after_minutes=30)
-        await sitting.grade()
-        assert await sitting.total() == 8000
-        await set_scheme(room, GradingScheme(late=replace(late, skips_school_holidays=True)))
-        assert await sitting.total() == 10_000
-        assert (await load_late_policy(room.students[0], room.course)).holidays == (holiday,)
-
-    asyncio.run(scenario())
+@async_test
+async def test_school_holidays_count_as_late_days_unless_the_course_skips_them(sitting: Sitting) -> None:
+    room = sitting.room
+    await define_terms(room.admin)
+    (year,) = await load_years(room.admin)
+    holiday = Holiday(year.first, year.first + 100)
+    await save_calendar(room.admin, [replace(year, holidays=(holiday,))], loaded=[year])
+    late = LatePolicy(2000, zone=room.admin.zone)
+    await sitting.publish(GradingScheme(late=late), due_in_minutes=10)
+    await sitting.submit(await sitting.start(), after_minutes=30)
+    await sitting.grade()
+    assert await sitting.total() == 8000
+    await set_scheme(room, GradingScheme(late=replace(late, skips_school_holidays=True)))
+    assert await sitting.total() == 10_000
+    assert (await load_late_policy(room.students[0], room.course)).holidays == (holiday,)

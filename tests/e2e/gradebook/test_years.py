@@ -1,7 +1,5 @@
 """Totals by school year on a real node, and the years of a school that had only terms."""
 
-import asyncio
-
 import pytest
 from msgspec.structs import replace
 
@@ -17,6 +15,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from tests.e2e.lab import DAY_MS, Classroom
+from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import release
 from tests.support.grades.terms import define_terms, suggest_next_year
 
@@ -50,38 +49,34 @@ async def reported_year(room: Classroom, course_id: int, term: SchoolTerm) -> in
     return figures.year.percent
 
 
-def test_only_a_course_that_is_created_in_a_year_averages_its_terms(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        work = ((1, 5, 10), (100, 81, 90))
-        older = await add_course(classroom, "Older", *work)
-        terms = await define_terms(classroom.admin)
-        newer = await add_course(classroom, "Newer", *work)
-        assert await total(classroom, older) == 8600
-        assert await total(classroom, newer) == 7000
-        await save_terms(classroom.admin, [replace(term, deleted=True) for term in terms], loaded=terms)
-        assert await total(classroom, newer) == 8600
-
-    asyncio.run(scenario())
+@async_test
+async def test_only_a_course_that_is_created_in_a_year_averages_its_terms(classroom: Classroom) -> None:
+    work = ((1, 5, 10), (100, 81, 90))
+    older = await add_course(classroom, "Older", *work)
+    terms = await define_terms(classroom.admin)
+    newer = await add_course(classroom, "Newer", *work)
+    assert await total(classroom, older) == 8600
+    assert await total(classroom, newer) == 7000
+    await save_terms(classroom.admin, [replace(term, deleted=True) for term in terms], loaded=terms)
+    assert await total(classroom, newer) == 8600
 
 
-def test_next_year_does_not_change_this_years_report(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        terms = await define_terms(admin)
-        english = await add_course(classroom, "English", (1, 5, 10), (364, 9, 10))
-        await enter(classroom, english, -1, 85)
-        await editing.release_manual_grades(classroom.instructor, course=english, item=FINAL_OVERRIDE)
-        next_terms = suggest_next_year(terms)
-        await save_terms(admin, next_terms)
-        assert await reported_year(classroom, english, terms[-1]) == 8500
+@async_test
+async def test_next_year_does_not_change_this_years_report(classroom: Classroom) -> None:
+    admin = classroom.admin
+    terms = await define_terms(admin)
+    english = await add_course(classroom, "English", (1, 5, 10), (364, 9, 10))
+    await enter(classroom, english, -1, 85)
+    await editing.release_manual_grades(classroom.instructor, course=english, item=FINAL_OVERRIDE)
+    next_terms = suggest_next_year(terms)
+    await save_terms(admin, next_terms)
+    assert await reported_year(classroom, english, terms[-1]) == 8500
 
-        years = await load_years(admin)
-        await set_course_years(admin, course=english, years=[year.id for year in years])
-        assert await reported_year(classroom, english, terms[-1]) == 8500
-        assert await reported_year(classroom, english, next_terms[0]) == 9000
+    years = await load_years(admin)
+    await set_course_years(admin, course=english, years=[year.id for year in years])
+    assert await reported_year(classroom, english, terms[-1]) == 8500
+    assert await reported_year(classroom, english, next_terms[0]) == 9000
 
-        await finish_year(admin, years[0].id)
-        with pytest.raises(InvalidInputError, match="This year is finished"):
-            await save_terms(admin, [replace(terms[0], last=terms[0].last - 1)], loaded=terms)
-
-    asyncio.run(scenario())
+    await finish_year(admin, years[0].id)
+    with pytest.raises(InvalidInputError, match="This year is finished"):
+        await save_terms(admin, [replace(terms[0], last=terms[0].last - 1)], loaded=terms)

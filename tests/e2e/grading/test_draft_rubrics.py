@@ -1,7 +1,5 @@
 """The rubric and visible tests of a draft are unreadable until it is published."""
 
-import asyncio
-
 import pytest
 from msgspec.structs import replace
 
@@ -25,6 +23,7 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.programming.code_tests import VisibleCodeTests
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import COURSE, Classroom
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.recovery.orphans import abandoned_history, session_at
 
@@ -56,101 +55,93 @@ async def assert_readable(session: Session, number: int, assignment: int) -> Non
 
 
 @pytest.mark.parametrize("is_scheduled", [False, True])
-def test_publishing_an_edited_draft_discloses_its_records(classroom: Classroom, is_scheduled: bool) -> None:
-    async def scenario() -> None:
-        staff, student, here = classroom.instructor, classroom.students[0], classroom.course
-        number = await save_draft_with_records(classroom)
-        (draft,) = await drafts.list_drafts(staff, course=here)
-        await drafts.save_draft(staff, course=here, content=replace(TEST, title="Exam"), draft=draft)
-        await assert_readable(staff, here, number)
-        assert await load_rubric(student, course=here, assignment=number) is None
-        assert await load_suite(student, course=here, assignment=number) == CodeTestSuite()
-        assert await disclosed_keys(student, here) == [None, None]
+@async_test
+async def test_publishing_an_edited_draft_discloses_its_records(
+    classroom: Classroom, is_scheduled: bool
+) -> None:
+    staff, student, here = classroom.instructor, classroom.students[0], classroom.course
+    number = await save_draft_with_records(classroom)
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    await drafts.save_draft(staff, course=here, content=replace(TEST, title="Exam"), draft=draft)
+    await assert_readable(staff, here, number)
+    assert await load_rubric(student, course=here, assignment=number) is None
+    assert await load_suite(student, course=here, assignment=number) == CodeTestSuite()
+    assert await disclosed_keys(student, here) == [None, None]
 
-        (draft,) = await drafts.list_drafts(staff, course=here)
-        if is_scheduled:
-            now = await staff.now_ms()
-            await drafts.save_draft(staff, course=here, content=TEST, draft=draft, publish_at=now)
-        else:
-            await drafts.publish(staff, course=here, content=TEST, draft=draft)
-        await assert_readable(student, here, number)
-
-    asyncio.run(scenario())
-
-
-def test_edit_after_unpublishing_is_hidden_until_it_is_published_again(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, student, here = classroom.instructor, classroom.students[0], classroom.course
-        number = await save_draft_with_records(classroom)
-        (draft,) = await drafts.list_drafts(staff, course=here)
-        sent = await drafts.publish(staff, course=here, content=TEST, draft=draft)
-        await drafts.unpublish(staff, course=here, item_id=sent.record_id, content=TEST)
-        await save_rubric(staff, course=here, assignment=number, rubric=RUBRIC)
-        assert await load_rubric(student, course=here, assignment=number) is None
-        assert (await disclosed_keys(student, here))[0] is None
-        (draft,) = await drafts.list_drafts(staff, course=here)
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    if is_scheduled:
+        now = await staff.now_ms()
+        await drafts.save_draft(staff, course=here, content=TEST, draft=draft, publish_at=now)
+    else:
         await drafts.publish(staff, course=here, content=TEST, draft=draft)
-        assert None not in await disclosed_keys(student, here)
-
-    asyncio.run(scenario())
+    await assert_readable(student, here, number)
 
 
-def test_copied_draft_keeps_its_records_hidden(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, student = classroom.instructor, classroom.students[0]
-        await save_draft_with_records(classroom)
-        plan = await copy.preview_copy(staff, course=classroom.course, days=0, setup_ms=None)
-        copied, failures = await copy.copy_course(staff, plan=plan, content=COURSE)
-        assert not failures
-        await course.enrol(staff, course=copied, students=(student.person.number,))
-        assert await disclosed_keys(student, copied) == [None, None]
-        (draft,) = (each for each in await drafts.list_drafts(staff, course=copied) if each.content == TEST)
-        items = await load_plan(staff, copied)
-        await publish_items(staff, items, items.items)
-        await assert_readable(student, copied, draft.row.stable_id)
-        assert await disclosed_keys(student, classroom.course) == [None, None]
-
-    asyncio.run(scenario())
+@async_test
+async def test_edit_after_unpublishing_is_hidden_until_it_is_published_again(classroom: Classroom) -> None:
+    staff, student, here = classroom.instructor, classroom.students[0], classroom.course
+    number = await save_draft_with_records(classroom)
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    sent = await drafts.publish(staff, course=here, content=TEST, draft=draft)
+    await drafts.unpublish(staff, course=here, item_id=sent.record_id, content=TEST)
+    await save_rubric(staff, course=here, assignment=number, rubric=RUBRIC)
+    assert await load_rubric(student, course=here, assignment=number) is None
+    assert (await disclosed_keys(student, here))[0] is None
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    await drafts.publish(staff, course=here, content=TEST, draft=draft)
+    assert None not in await disclosed_keys(student, here)
 
 
-def test_records_restored_after_a_recovery_stay_hidden(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        here = classroom.course
-        async with abandoned_history(classroom):
-            number = await save_draft_with_records(classroom)
-        staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
-        await eventually(lambda: lost_changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
-        assert await disclosed_keys(staff, here) == [None, None]
-        (draft,) = await drafts.list_drafts(staff, course=here)
-        await drafts.publish(staff, course=here, content=TEST, draft=draft)
-        assert None not in await disclosed_keys(staff, here)
-        await assert_readable(staff, here, number)
+@async_test
+async def test_copied_draft_keeps_its_records_hidden(classroom: Classroom) -> None:
+    staff, student = classroom.instructor, classroom.students[0]
+    await save_draft_with_records(classroom)
+    plan = await copy.preview_copy(staff, course=classroom.course, days=0, setup_ms=None)
+    copied, failures = await copy.copy_course(staff, plan=plan, content=COURSE)
+    assert not failures
+    await course.enrol(staff, course=copied, students=(student.person.number,))
+    assert await disclosed_keys(student, copied) == [None, None]
+    (draft,) = (each for each in await drafts.list_drafts(staff, course=copied) if each.content == TEST)
+    items = await load_plan(staff, copied)
+    await publish_items(staff, items, items.items)
+    await assert_readable(student, copied, draft.row.stable_id)
+    assert await disclosed_keys(student, classroom.course) == [None, None]
 
-    asyncio.run(scenario())
 
-
-def test_staff_app_discloses_what_a_publication_with_a_wrong_secret_left_hidden(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, student, here = classroom.instructor, classroom.students[0], classroom.course
+@async_test
+async def test_records_restored_after_a_recovery_stay_hidden(classroom: Classroom) -> None:
+    here = classroom.course
+    async with abandoned_history(classroom):
         number = await save_draft_with_records(classroom)
-        (draft,) = await drafts.list_drafts(staff, course=here)
-        await staff.send(
-            AssignmentPublish(here, TEST, DraftReference(number, draft.payload.nonce, bytes(32))), label=""
-        )
-        assert await load_rubric(student, course=here, assignment=number) is None
-        await Rewrapper(staff).run()
-        await assert_readable(student, here, number)
+    staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
+    await eventually(lambda: lost_changes.count_lost_changes(staff))
+    assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
+    assert await disclosed_keys(staff, here) == [None, None]
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    await drafts.publish(staff, course=here, content=TEST, draft=draft)
+    assert None not in await disclosed_keys(staff, here)
+    await assert_readable(staff, here, number)
 
-    asyncio.run(scenario())
+
+@async_test
+async def test_staff_app_discloses_what_a_publication_with_a_wrong_secret_left_hidden(
+    classroom: Classroom,
+) -> None:
+    staff, student, here = classroom.instructor, classroom.students[0], classroom.course
+    number = await save_draft_with_records(classroom)
+    (draft,) = await drafts.list_drafts(staff, course=here)
+    await staff.send(
+        AssignmentPublish(here, TEST, DraftReference(number, draft.payload.nonce, bytes(32))), label=""
+    )
+    assert await load_rubric(student, course=here, assignment=number) is None
+    await Rewrapper(staff).run()
+    await assert_readable(student, here, number)
 
 
-def test_gradebook_opens_without_the_key_of_a_draft(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        await save_draft_with_records(classroom)
-        (account,) = (row for row in await people.list_accounts(classroom.admin) if row.username == "omar")
-        invitation = await people.reinvite(classroom.admin, person=account)
-        staff = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        assert len((await load_gradebook(staff, course=classroom.course)).items) == 1
-
-    asyncio.run(scenario())
+@async_test
+async def test_gradebook_opens_without_the_key_of_a_draft(classroom: Classroom) -> None:
+    await save_draft_with_records(classroom)
+    (account,) = (row for row in await people.list_accounts(classroom.admin) if row.username == "omar")
+    invitation = await people.reinvite(classroom.admin, person=account)
+    staff = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    assert len((await load_gradebook(staff, course=classroom.course)).items) == 1

@@ -56,61 +56,55 @@ async def conflict_notices(session: Session) -> list[InboxItem]:
     return [item for item in await load_inbox(session) if "conflict" in item.kind or item.kind == "rejected"]
 
 
-def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
+@async_test
+async def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
     classroom: Classroom, laptop: Laptop
 ) -> None:
-    async def run() -> None:
-        instructor, mia = classroom.instructor, classroom.students[0]
-        cases = {await new_assignment(classroom): case for case in WEEKENDS}
+    instructor, mia = classroom.instructor, classroom.students[0]
+    cases = {await new_assignment(classroom): case for case in WEEKENDS}
 
-        async def enter(session: Session, step: str) -> None:
-            for assignment, (steps, _expected) in cases.items():
-                if step in steps:
-                    row = (await load_grading_list(session, assignment=assignment)).rows[0]
-                    save = regrade if row.released else save_grade_draft
-                    await save(session, assignment=assignment, row=row, points=steps[step], feedback="")
-                    if step == "released":
-                        await release(classroom, assignment)
+    async def enter(session: Session, step: str) -> None:
+        for assignment, (steps, _expected) in cases.items():
+            if step in steps:
+                row = (await load_grading_list(session, assignment=assignment)).rows[0]
+                save = regrade if row.released else save_grade_draft
+                await save(session, assignment=assignment, row=row, points=steps[step], feedback="")
+                if step == "released":
+                    await release(classroom, assignment)
 
-        await enter(instructor, "released")
-        await enter(instructor, "draft")
-        await laptop.leave()
-        await enter(instructor, "friday")
-        await enter(classroom.admin, "colleague")
-        await enter(await laptop.restart_offline(), "saturday")
-        await enter(at_home := await laptop.restart_offline(), "sunday")
-        outdated = [await preview_release(at_home, assignment=assignment) for assignment in cases]
-        await laptop.leave()
-        await enter(instructor, "monday")
-        await laptop.sync()
+    await enter(instructor, "released")
+    await enter(instructor, "draft")
+    await laptop.leave()
+    await enter(instructor, "friday")
+    await enter(classroom.admin, "colleague")
+    await enter(await laptop.restart_offline(), "saturday")
+    await enter(at_home := await laptop.restart_offline(), "sunday")
+    outdated = [await preview_release(at_home, assignment=assignment) for assignment in cases]
+    await laptop.leave()
+    await enter(instructor, "monday")
+    await laptop.sync()
 
-        outcomes, conflicts = [], {}
-        for assignment in cases:
-            line = (await preview_release(instructor, assignment=assignment)).lines[0]
-            if conflict := await find_grade_conflict(
-                instructor, assignment=assignment, student=line.row.student
-            ):
-                conflicts[assignment] = line, conflict
-            elif line.will_release:
-                await release(classroom, assignment)
-            grade = (await load_assignment_details(mia, assignment=assignment)).grade
-            outcomes.append("conflict" if conflict else grade and grade.content.points)
-        assert outcomes == [expected for _steps, expected in WEEKENDS]
-        assert not any(preview.release_count for preview in outdated)
-        for grader in (instructor, classroom.admin):
-            assert sorted(item.number for item in await conflict_notices(grader)) == sorted(conflicts)
-        for assignment, (line, conflict) in conflicts.items():
-            assert "conflict" in line.reason
-            assert (await preview_release(classroom.admin, assignment=assignment)).lines[
-                0
-            ].reason == line.reason
-            await resolve_grade_conflict(
-                instructor, assignment=assignment, row=line.row, conflict=conflict, keep_mine=True
-            )
-        assert [conflict.mine.points for _line, conflict in conflicts.values()] == [9, 6]
-        assert await conflict_notices(instructor) == await conflict_notices(classroom.admin) == []
-
-    asyncio.run(run())
+    outcomes, conflicts = [], {}
+    for assignment in cases:
+        line = (await preview_release(instructor, assignment=assignment)).lines[0]
+        if conflict := await find_grade_conflict(instructor, assignment=assignment, student=line.row.student):
+            conflicts[assignment] = line, conflict
+        elif line.will_release:
+            await release(classroom, assignment)
+        grade = (await load_assignment_details(mia, assignment=assignment)).grade
+        outcomes.append("conflict" if conflict else grade and grade.content.points)
+    assert outcomes == [expected for _steps, expected in WEEKENDS]
+    assert not any(preview.release_count for preview in outdated)
+    for grader in (instructor, classroom.admin):
+        assert sorted(item.number for item in await conflict_notices(grader)) == sorted(conflicts)
+    for assignment, (line, conflict) in conflicts.items():
+        assert "conflict" in line.reason
+        assert (await preview_release(classroom.admin, assignment=assignment)).lines[0].reason == line.reason
+        await resolve_grade_conflict(
+            instructor, assignment=assignment, row=line.row, conflict=conflict, keep_mine=True
+        )
+    assert [conflict.mine.points for _line, conflict in conflicts.values()] == [9, 6]
+    assert await conflict_notices(instructor) == await conflict_notices(classroom.admin) == []
 
 
 def test_last_edit_of_gradebook_cells_wins(
@@ -144,41 +138,35 @@ def test_last_edit_of_gradebook_cells_wins(
     asyncio.run(run())
 
 
-def test_category_chosen_after_a_restart_keeps_the_queued_scheme(
+@async_test
+async def test_category_chosen_after_a_restart_keeps_the_queued_scheme(
     classroom: Classroom, laptop: Laptop
 ) -> None:
-    async def run() -> None:
-        scheme, rule = GradingScheme(missing_as_zero=True), GradeItemRule(classroom.assignment, None)
-        await laptop.leave()
-        await store_scheme(await laptop.restart_offline(), classroom.course, scheme, None)
-        await save_item_rule(await laptop.restart_offline(), classroom.course, rule)
-        await laptop.sync()
-        assert await load_scheme(classroom.instructor, classroom.course) == scheme.with_rule(rule)
-
-    asyncio.run(run())
+    scheme, rule = GradingScheme(missing_as_zero=True), GradeItemRule(classroom.assignment, None)
+    await laptop.leave()
+    await store_scheme(await laptop.restart_offline(), classroom.course, scheme, None)
+    await save_item_rule(await laptop.restart_offline(), classroom.course, rule)
+    await laptop.sync()
+    assert await load_scheme(classroom.instructor, classroom.course) == scheme.with_rule(rule)
 
 
-def test_keeping_the_points_builds_on_a_rescale_queued_before_a_restart(
+@async_test
+async def test_keeping_the_points_builds_on_a_rescale_queued_before_a_restart(
     classroom: Classroom, laptop: Laptop
 ) -> None:
-    async def run() -> None:
-        await paste(classroom, "18")
-        await release(classroom, classroom.assignment)
-        await laptop.leave()
-        for points, rescale in ((1000, True), (4000, False)):
-            at_home = await laptop.restart_offline()
-            row = await course.get_assignment(at_home, classroom.assignment)
-            content = replace(row.content, points=points)
-            await course.edit_assignment(
-                at_home, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
-            )
-        await laptop.sync()
-        assert await percents(classroom, classroom.students[0]) == [2250], (
-            "the 9 / 10 on screen became 9 / 40"
+    await paste(classroom, "18")
+    await release(classroom, classroom.assignment)
+    await laptop.leave()
+    for points, rescale in ((1000, True), (4000, False)):
+        at_home = await laptop.restart_offline()
+        row = await course.get_assignment(at_home, classroom.assignment)
+        content = replace(row.content, points=points)
+        await course.edit_assignment(
+            at_home, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
         )
-        assert await conflict_notices(classroom.instructor) == []
-
-    asyncio.run(run())
+    await laptop.sync()
+    assert await percents(classroom, classroom.students[0]) == [2250], "the 9 / 10 on screen became 9 / 40"
+    assert await conflict_notices(classroom.instructor) == []
 
 
 @async_test

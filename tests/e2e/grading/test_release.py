@@ -1,6 +1,5 @@
 """A release publishes exactly the grades that its preview showed."""
 
-import asyncio
 from pathlib import Path
 from unittest.mock import patch
 
@@ -22,36 +21,34 @@ from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
-def test_a_grade_written_after_the_preview_is_not_released_by_it(
+@async_test
+async def test_a_grade_written_after_the_preview_is_not_released_by_it(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        assignment, staff, student = (
-            await new_assignment(classroom),
-            classroom.instructor,
-            classroom.students[0],
-        )
-        await submit_file(student, assignment, pdfs.sample(tmp_path))
+    assignment, staff, student = (
+        await new_assignment(classroom),
+        classroom.instructor,
+        classroom.students[0],
+    )
+    await submit_file(student, assignment, pdfs.sample(tmp_path))
 
-        async def arrived() -> GradingRow | None:
-            rows = (await load_grading_list(staff, assignment=assignment)).rows
-            return next((row for row in rows if row.current_version is not None), None)
+    async def arrived() -> GradingRow | None:
+        rows = (await load_grading_list(staff, assignment=assignment)).rows
+        return next((row for row in rows if row.current_version is not None), None)
 
-        async def draft(points: int) -> ReleasePreview:
-            row = await eventually(arrived)
-            await save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
-            return await preview_release(staff, assignment=assignment)
+    async def draft(points: int) -> ReleasePreview:
+        row = await eventually(arrived)
+        await save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
+        return await preview_release(staff, assignment=assignment)
 
-        stale = await draft(700)
-        newer = await draft(100)
-        with pytest.raises(CommandRejectedError) as caught:
-            await release_grades(staff, preview=stale)
-        assert caught.value.code == Outcome.NOT_CURRENT
-        page = await load_assignment_details(student, assignment=assignment)
-        assert page.grade is None
-        await release_grades(staff, preview=newer)
-
-    asyncio.run(run())
+    stale = await draft(700)
+    newer = await draft(100)
+    with pytest.raises(CommandRejectedError) as caught:
+        await release_grades(staff, preview=stale)
+    assert caught.value.code == Outcome.NOT_CURRENT
+    page = await load_assignment_details(student, assignment=assignment)
+    assert page.grade is None
+    await release_grades(staff, preview=newer)
 
 
 @async_test

@@ -1,6 +1,5 @@
 """Returned files are replicated like submissions."""
 
-import asyncio
 from pathlib import Path
 
 from lms_desktop.client.files import preflight
@@ -14,43 +13,40 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.grading.grades import get_grade_file
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, has_blob, new_assignment, read_single_file, submit_file
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
-def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
+@async_test
+async def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
     lab: Classroom, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        staff, student, assignment = lab.instructor, lab.students[0], await new_assignment(lab)
-        await submit_file(student, assignment, pdfs.sample(tmp_path))
-        annotated = pdfs.unique(tmp_path, "annotated.pdf", 3)
+    staff, student, assignment = lab.instructor, lab.students[0], await new_assignment(lab)
+    await submit_file(student, assignment, pdfs.sample(tmp_path))
+    annotated = pdfs.unique(tmp_path, "annotated.pdf", 3)
 
-        async def arrived() -> GradingRow | None:
-            rows = (await load_grading_list(staff, assignment=assignment)).rows
-            return next((row for row in rows if row.current_version is not None), None)
+    async def arrived() -> GradingRow | None:
+        rows = (await load_grading_list(staff, assignment=assignment)).rows
+        return next((row for row in rows if row.current_version is not None), None)
 
-        row = await eventually(arrived)
-        checked = await preflight.inspect_file(annotated)
-        file = await returned_files.upload_returned_files(
-            staff, assignment=assignment, row=row, files=[checked]
-        )
-        await save_grade_draft(
-            staff, assignment=assignment, row=row, points=1000, feedback="See the file.", returned=file
-        )
-        await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
-        returned = await eventually(lambda: _returned(student, assignment))
-        assert (
-            await read_single_file(await returned_files.open_returned_files(student, returned))
-            == annotated.read_bytes()
-        )
-        (file_row,) = await staff.query(get_grade_file, file.file)
+    row = await eventually(arrived)
+    checked = await preflight.inspect_file(annotated)
+    file = await returned_files.upload_returned_files(staff, assignment=assignment, row=row, files=[checked])
+    await save_grade_draft(
+        staff, assignment=assignment, row=row, points=1000, feedback="See the file.", returned=file
+    )
+    await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
+    returned = await eventually(lambda: _returned(student, assignment))
+    assert (
+        await read_single_file(await returned_files.open_returned_files(student, returned))
+        == annotated.read_bytes()
+    )
+    (file_row,) = await staff.query(get_grade_file, file.file)
 
-        async def is_replicated() -> bool:
-            return all(has_blob(machine, file_row.manifest) for machine in lab.school.nodes)
+    async def is_replicated() -> bool:
+        return all(has_blob(machine, file_row.manifest) for machine in lab.school.nodes)
 
-        assert await eventually(is_replicated)
-
-    asyncio.run(run())
+    assert await eventually(is_replicated)
 
 
 async def _returned(student: Session, assignment: int) -> FeedbackFiles | None:

@@ -37,6 +37,7 @@ from lms_desktop.school.grading.grades import list_grades_by_id
 from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.grades.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
 from tests.support.polling import eventually
 from tests.support.recovery.backups import back_up, restore_school
@@ -93,156 +94,142 @@ async def conversation(room: Classroom, reader: Session) -> list[str]:
     return texts
 
 
-def test_a_rejected_regrade_request_or_reply_is_given_back(classroom: Classroom) -> None:
+@async_test
+async def test_a_rejected_regrade_request_or_reply_is_given_back(classroom: Classroom) -> None:
     async def returned(author: Session) -> list[tuple[str, str]]:
         (notice,) = await load_author_notices(author)
         assert "You can copy its text" in notice.text
         return [(each.heading, each.text) for each in await load_rejected_texts(author, notice.rows)]
 
-    async def scenario() -> None:
-        student = classroom.students[0]
-        await grade_everyone(classroom)
-        await request_and_reply(classroom)
-        (thread,) = (await regrade_requests.load_regrades(classroom.instructor, **key(classroom))).threads
-        await course.archive_course(classroom.instructor, course=classroom.course)
-        with pytest.raises(CommandRejectedError):
-            await regrade_requests.request_regrade(student, text="See the back.", **key(classroom))
-        with pytest.raises(CommandRejectedError):
-            await regrade_requests.reply_to_request(classroom.instructor, thread, "Page 3.")
-        assert await returned(student) == [("Regrade request", "See the back.")]
-        assert await returned(classroom.instructor) == [("Reply to a regrade request", "Page 3.")]
-
-    asyncio.run(scenario())
+    student = classroom.students[0]
+    await grade_everyone(classroom)
+    await request_and_reply(classroom)
+    (thread,) = (await regrade_requests.load_regrades(classroom.instructor, **key(classroom))).threads
+    await course.archive_course(classroom.instructor, course=classroom.course)
+    with pytest.raises(CommandRejectedError):
+        await regrade_requests.request_regrade(student, text="See the back.", **key(classroom))
+    with pytest.raises(CommandRejectedError):
+        await regrade_requests.reply_to_request(classroom.instructor, thread, "Page 3.")
+    assert await returned(student) == [("Regrade request", "See the back.")]
+    assert await returned(classroom.instructor) == [("Reply to a regrade request", "Page 3.")]
 
 
 @pytest.mark.parametrize("remove_rubric", [False, True])
-def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(
+@async_test
+async def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(
     classroom: Classroom, remove_rubric: bool
 ) -> None:
-    async def scenario() -> None:
-        instructor, assignment = classroom.instructor, classroom.assignment
-        invitation = await people.add_person(
-            classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
-        )
-        tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        first, second = await rows(classroom)
-        await staff.save_group(
-            instructor,
-            course=classroom.course,
-            group=None,
-            title="A",
-            students=[first.student, second.student],
-            assistants=[tom.person.number],
-        )
-        await rubrics.save_rubric(instructor, rubric=RUBRIC, **key(classroom))
-        await apply_items(instructor, first, STRONG, feedback="Good.")
-        await apply_items(tom, first, SPELLING)
-        assert await find_grade_conflict(tom, assignment=assignment, student=first.student) is None
-        await apply_items(instructor, second, STRONG, SOURCES)
-        await apply_items(tom, second, WEAK)
-        assert await gradebook_cells(classroom) == [(1850, None, True), (None, None, True)]
-        merged, disputed = (await preview_release(instructor, assignment=assignment)).lines
-        assert merged.row.saved_grade is not None
-        assert merged.row.saved_grade.feedback == "Good."
-        assert (disputed.will_release, disputed.reason) == (False, "graders disagree")
-        with pytest.raises(InvalidInputError, match="incomplete"):
-            await regrade(tom, assignment=assignment, row=disputed.row, points=1, feedback="")
-        if remove_rubric:
-            await rubrics.save_rubric(instructor, rubric=Rubric(), **key(classroom))
-            await save_grade_draft(
-                instructor, assignment=assignment, row=disputed.row, points=1100, feedback=""
-            )
-        else:
-            await apply_items(tom, disputed.row, WEAK)
-        await release(classroom)
-        assert [await released_points(classroom, student) for student in classroom.students] == [1850, 1100]
-
-    asyncio.run(scenario())
+    instructor, assignment = classroom.instructor, classroom.assignment
+    invitation = await people.add_person(
+        classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
+    )
+    tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    first, second = await rows(classroom)
+    await staff.save_group(
+        instructor,
+        course=classroom.course,
+        group=None,
+        title="A",
+        students=[first.student, second.student],
+        assistants=[tom.person.number],
+    )
+    await rubrics.save_rubric(instructor, rubric=RUBRIC, **key(classroom))
+    await apply_items(instructor, first, STRONG, feedback="Good.")
+    await apply_items(tom, first, SPELLING)
+    assert await find_grade_conflict(tom, assignment=assignment, student=first.student) is None
+    await apply_items(instructor, second, STRONG, SOURCES)
+    await apply_items(tom, second, WEAK)
+    assert await gradebook_cells(classroom) == [(1850, None, True), (None, None, True)]
+    merged, disputed = (await preview_release(instructor, assignment=assignment)).lines
+    assert merged.row.saved_grade is not None
+    assert merged.row.saved_grade.feedback == "Good."
+    assert (disputed.will_release, disputed.reason) == (False, "graders disagree")
+    with pytest.raises(InvalidInputError, match="incomplete"):
+        await regrade(tom, assignment=assignment, row=disputed.row, points=1, feedback="")
+    if remove_rubric:
+        await rubrics.save_rubric(instructor, rubric=Rubric(), **key(classroom))
+        await save_grade_draft(instructor, assignment=assignment, row=disputed.row, points=1100, feedback="")
+    else:
+        await apply_items(tom, disputed.row, WEAK)
+    await release(classroom)
+    assert [await released_points(classroom, student) for student in classroom.students] == [1850, 1100]
 
 
-def test_interrupted_rescoring_is_finished_by_the_next_release(classroom: Classroom) -> None:
+@async_test
+async def test_interrupted_rescoring_is_finished_by_the_next_release(classroom: Classroom) -> None:
     def interrupt(done: int, _total: int) -> None:
         if done:
             raise InterruptedError
 
-    async def scenario() -> None:
-        await grade_everyone(classroom)
-        await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
-        with pytest.raises(InterruptedError):
-            await save_rescored_drafts(
-                classroom.instructor, assignment=classroom.assignment, on_progress=interrupt
-            )
-        assert [row.is_rescored for row in await rows(classroom)] == [False, True]
-        assert await gradebook_cells(classroom) == [(1350, 1250, True)] * 2
-        assert [await released_points(classroom, student) for student in classroom.students] == [1250, 1250]
-        await release(classroom)
-        assert [await released_points(classroom, student) for student in classroom.students] == [1350, 1350]
-
-    asyncio.run(scenario())
-
-
-def test_grade_that_was_changed_back_is_not_a_draft_in_the_gradebook(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        await grade_everyone(classroom)
-        for points, feedback, is_draft in ((1300, "", True), (1250, "More", True), (1250, "", False)):
-            row = (await rows(classroom))[0]
-            await save_grade_draft(
-                classroom.instructor, assignment=row.assignment, row=row, points=points, feedback=feedback
-            )
-            assert (await gradebook_cells(classroom))[0] == (points, 1250, is_draft)
-
-    asyncio.run(scenario())
-
-
-def test_automatic_scores_and_plain_saves_keep_the_other_criteria(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        session, assignment = classroom.instructor, classroom.assignment
-        await grade_everyone(classroom)
-        await save_grade_draft(
-            session, assignment=assignment, row=(await rows(classroom))[0], points=1300, feedback=""
+    await grade_everyone(classroom)
+    await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
+    with pytest.raises(InterruptedError):
+        await save_rescored_drafts(
+            classroom.instructor, assignment=classroom.assignment, on_progress=interrupt
         )
-        tests = Criterion(9, "Tests", CriterionKind.POINTS, 500)
-        rubric = Rubric((*RUBRIC.criteria, tests))
-        await rubrics.save_rubric(session, course=classroom.course, assignment=assignment, rubric=rubric)
-        for is_repeat in (False, True):
-            sent = await rubrics.save_criterion_scores(
-                session,
-                assignment=assignment,
-                row=(await rows(classroom))[0],
-                rubric=rubric,
-                scores={9: (400, "4 of 5")},
-            )
-            assert (sent is None) == is_repeat
-        await release(classroom)
-        assert [await released_points(classroom, student) for student in classroom.students] == [1700, 1250]
-
-    asyncio.run(scenario())
+    assert [row.is_rescored for row in await rows(classroom)] == [False, True]
+    assert await gradebook_cells(classroom) == [(1350, 1250, True)] * 2
+    assert [await released_points(classroom, student) for student in classroom.students] == [1250, 1250]
+    await release(classroom)
+    assert [await released_points(classroom, student) for student in classroom.students] == [1350, 1350]
 
 
-def test_records_follow_a_key_reset_a_course_copy_and_an_erasure(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        instructor, number = classroom.instructor, classroom.students[0].person.number
-        await grade_everyone(classroom)
-        await request_and_reply(classroom)
-        assert await conversation(classroom, classroom.students[1]) == []
-        (account,) = (row for row in await people.list_accounts(instructor) if row.person == number)
-        invitation = await people.reinvite(instructor, person=account)
-        student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        assert await conversation(classroom, student) == []
-        await Rewrapper(instructor).run()
-        assert await conversation(classroom, student) == ["Why?", "Page 2."]
+@async_test
+async def test_grade_that_was_changed_back_is_not_a_draft_in_the_gradebook(classroom: Classroom) -> None:
+    await grade_everyone(classroom)
+    for points, feedback, is_draft in ((1300, "", True), (1250, "More", True), (1250, "", False)):
+        row = (await rows(classroom))[0]
+        await save_grade_draft(
+            classroom.instructor, assignment=row.assignment, row=row, points=points, feedback=feedback
+        )
+        assert (await gradebook_cells(classroom))[0] == (points, 1250, is_draft)
 
-        plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
-        course, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
-        (copied,) = await instructor.query(list_assignments, course)
-        assert await load_rubric(instructor, course=course, assignment=copied.assignment) == RUBRIC
 
-        content = await erasure.find_personal_content(classroom.admin, person=number)
-        assert "2 other course records" in content.summary
-        await erasure.erase(classroom.admin, entries=content.own, reason="Left")
-        assert await conversation(classroom, instructor) == []
+@async_test
+async def test_automatic_scores_and_plain_saves_keep_the_other_criteria(classroom: Classroom) -> None:
+    session, assignment = classroom.instructor, classroom.assignment
+    await grade_everyone(classroom)
+    await save_grade_draft(
+        session, assignment=assignment, row=(await rows(classroom))[0], points=1300, feedback=""
+    )
+    tests = Criterion(9, "Tests", CriterionKind.POINTS, 500)
+    rubric = Rubric((*RUBRIC.criteria, tests))
+    await rubrics.save_rubric(session, course=classroom.course, assignment=assignment, rubric=rubric)
+    for is_repeat in (False, True):
+        sent = await rubrics.save_criterion_scores(
+            session,
+            assignment=assignment,
+            row=(await rows(classroom))[0],
+            rubric=rubric,
+            scores={9: (400, "4 of 5")},
+        )
+        assert (sent is None) == is_repeat
+    await release(classroom)
+    assert [await released_points(classroom, student) for student in classroom.students] == [1700, 1250]
 
-    asyncio.run(scenario())
+
+@async_test
+async def test_records_follow_a_key_reset_a_course_copy_and_an_erasure(classroom: Classroom) -> None:
+    instructor, number = classroom.instructor, classroom.students[0].person.number
+    await grade_everyone(classroom)
+    await request_and_reply(classroom)
+    assert await conversation(classroom, classroom.students[1]) == []
+    (account,) = (row for row in await people.list_accounts(instructor) if row.person == number)
+    invitation = await people.reinvite(instructor, person=account)
+    student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    assert await conversation(classroom, student) == []
+    await Rewrapper(instructor).run()
+    assert await conversation(classroom, student) == ["Why?", "Page 2."]
+
+    plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
+    course, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
+    (copied,) = await instructor.query(list_assignments, course)
+    assert await load_rubric(instructor, course=course, assignment=copied.assignment) == RUBRIC
+
+    content = await erasure.find_personal_content(classroom.admin, person=number)
+    assert "2 other course records" in content.summary
+    await erasure.erase(classroom.admin, entries=content.own, reason="Left")
+    assert await conversation(classroom, instructor) == []
 
 
 async def annotate(room: Classroom) -> None:
@@ -297,7 +284,8 @@ def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroo
         machine.close()
 
 
-def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+@async_test
+async def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
     async def restore(username: str) -> Session:
         session = await session_at(classroom.school, classroom.school.nodes[0], username)
         await eventually(lambda: lost_changes.count_lost_changes(session))
@@ -306,17 +294,14 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
         )
         return session
 
-    async def scenario() -> None:
-        await submit_file(classroom.students[0], classroom.assignment, WORK)
-        async with abandoned_history(classroom):
-            await annotate(classroom)
-            await grade_everyone(classroom)
-            await request_and_reply(classroom)
-        await restore(classroom.instructor.person.username)
-        student = await restore(classroom.students[0].person.username)
-        await assert_restored(classroom, student)
-
-    asyncio.run(scenario())
+    await submit_file(classroom.students[0], classroom.assignment, WORK)
+    async with abandoned_history(classroom):
+        await annotate(classroom)
+        await grade_everyone(classroom)
+        await request_and_reply(classroom)
+    await restore(classroom.instructor.person.username)
+    student = await restore(classroom.students[0].person.username)
+    await assert_restored(classroom, student)
 
 
 @pytest.mark.parametrize("interrupted", [list_grades_by_id, list_assignment_statuses])
@@ -341,22 +326,20 @@ def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
 
 
 @pytest.mark.parametrize("was_missing", [False, True])
-def test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version(
+@async_test
+async def test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version(
     classroom: Classroom, was_missing: bool
 ) -> None:
-    async def scenario() -> None:
-        if was_missing:  # An unfinished assessment has no points, so the form offers the new work.
-            await rubrics.save_rubric(classroom.instructor, rubric=RUBRIC, **key(classroom))
-            await apply_items(classroom.instructor, (await rows(classroom))[0], SPELLING)
-        else:
-            await submit_file(classroom.students[0], classroom.assignment, WORK)
-            await grade_everyone(classroom)
-        before = (await rows(classroom))[0]
+    if was_missing:  # An unfinished assessment has no points, so the form offers the new work.
+        await rubrics.save_rubric(classroom.instructor, rubric=RUBRIC, **key(classroom))
+        await apply_items(classroom.instructor, (await rows(classroom))[0], SPELLING)
+    else:
         await submit_file(classroom.students[0], classroom.assignment, WORK)
-        await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
-        await save_rescored_drafts(classroom.instructor, assignment=classroom.assignment)
-        after = (await rows(classroom))[0]
-        assert after.grade != before.grade
-        assert after.graded_submission == before.submission
-
-    asyncio.run(scenario())
+        await grade_everyone(classroom)
+    before = (await rows(classroom))[0]
+    await submit_file(classroom.students[0], classroom.assignment, WORK)
+    await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
+    await save_rescored_drafts(classroom.instructor, assignment=classroom.assignment)
+    after = (await rows(classroom))[0]
+    assert after.grade != before.grade
+    assert after.graded_submission == before.submission

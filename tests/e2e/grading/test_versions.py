@@ -36,6 +36,7 @@ from lms_desktop.school.machines.lifecycle import Void
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, submit_file
 from tests.e2e.laptop import add_laptop
 from tests.node.launcher import node_command, set_clock
+from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import load, paste, percents, release, set_scheme
 from tests.support.quizzes.exams import open_exam
 from tests.support.quizzes.quiz_items import sample_quiz
@@ -144,19 +145,17 @@ async def by_rubric(room: Classroom, _folder: Path) -> None:
 @pytest.mark.parametrize(
     "write", [by_draft, by_regrade, by_clearing_the_cell, by_csv, by_returning_files, by_rubric]
 )
-def test_raising_a_grade_after_a_late_upload_adds_no_deduction(
+@async_test
+async def test_raising_a_grade_after_a_late_upload_adds_no_deduction(
     room: Classroom, tmp_path: Path, write: Callable[[Classroom, Path], Awaitable[None]]
 ) -> None:
-    async def scenario() -> None:
-        await submit(room, tmp_path)
-        await paste(room, "18")
-        await release(room, room.assignment)
-        await submit_late(room, tmp_path)
-        await write(room, tmp_path)
-        assert await released_total(room) == 9500
-        assert (await load_row(room)).is_outdated, "the late version still awaits a decision"
-
-    asyncio.run(scenario())
+    await submit(room, tmp_path)
+    await paste(room, "18")
+    await release(room, room.assignment)
+    await submit_late(room, tmp_path)
+    await write(room, tmp_path)
+    assert await released_total(room) == 9500
+    assert (await load_row(room)).is_outdated, "the late version still awaits a decision"
 
 
 def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -> None:
@@ -186,7 +185,8 @@ def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -
     asyncio.run(scenario())
 
 
-def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tmp_path: Path) -> None:
     async def downloaded(name: str) -> list[str]:
         (tmp_path / name).mkdir()
         await bulk_download.download_submissions(
@@ -194,57 +194,48 @@ def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tm
         )
         return [path.read_text() for path in (tmp_path / name).rglob("work.txt")]
 
-    async def scenario() -> None:
-        await submit(room, tmp_path)
-        await paste(room, "18")
-        await submit(room, tmp_path)
-        assert await downloaded("undecided") == ["Version 2"]
-        row = await load_row(room)
-        await save(room.instructor, choose_version(row, row.submission), 1800)
-        assert await downloaded("declined") == ["Version 1"]
-
-    asyncio.run(scenario())
+    await submit(room, tmp_path)
+    await paste(room, "18")
+    await submit(room, tmp_path)
+    assert await downloaded("undecided") == ["Version 2"]
+    row = await load_row(room)
+    await save(room.instructor, choose_version(row, row.submission), 1800)
+    assert await downloaded("declined") == ["Version 1"]
 
 
-def test_grade_for_work_on_paper_stays_without_a_deduction(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        await paste(room, "18")
-        await submit_late(room, tmp_path)
-        await paste(room, "19")
-        assert await released_total(room) == 9500
-
-    asyncio.run(scenario())
+@async_test
+async def test_grade_for_work_on_paper_stays_without_a_deduction(room: Classroom, tmp_path: Path) -> None:
+    await paste(room, "18")
+    await submit_late(room, tmp_path)
+    await paste(room, "19")
+    assert await released_total(room) == 9500
 
 
-def test_unsubmitting_does_not_detach_a_draft_from_its_version(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        await submit(room, tmp_path)
-        await paste(room, "18")
-        (version,) = (await load_row(room)).versions
-        await unsubmit(room.students[0], version=version)
-        await paste(room, "19")
-        assert (await load_row(room)).saved_choice.submission == version.submission
-
-    asyncio.run(scenario())
+@async_test
+async def test_unsubmitting_does_not_detach_a_draft_from_its_version(room: Classroom, tmp_path: Path) -> None:
+    await submit(room, tmp_path)
+    await paste(room, "18")
+    (version,) = (await load_row(room)).versions
+    await unsubmit(room.students[0], version=version)
+    await paste(room, "19")
+    assert (await load_row(room)).saved_choice.submission == version.submission
 
 
-def test_kept_side_of_a_conflict_keeps_its_version(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        omar, ines = room.instructor, room.admin
-        await staff.set_staff(omar, course=room.course, people=[omar.person.number, ines.person.number])
-        await submit(room, tmp_path)
-        seen = await load_row(room)
-        await submit_late(room, tmp_path)
-        await save(ines, await load_row(room, ines), 2000)
-        await save(omar, seen, 1900)
-        conflict = await find_grade_conflict(omar, assignment=room.assignment, student=seen.student)
-        assert conflict is not None
-        await resolve_grade_conflict(
-            omar, assignment=room.assignment, row=await load_row(room), conflict=conflict, keep_mine=True
-        )
-        assert await released_total(room) == 9500
-
-    asyncio.run(scenario())
+@async_test
+async def test_kept_side_of_a_conflict_keeps_its_version(room: Classroom, tmp_path: Path) -> None:
+    omar, ines = room.instructor, room.admin
+    await staff.set_staff(omar, course=room.course, people=[omar.person.number, ines.person.number])
+    await submit(room, tmp_path)
+    seen = await load_row(room)
+    await submit_late(room, tmp_path)
+    await save(ines, await load_row(room, ines), 2000)
+    await save(omar, seen, 1900)
+    conflict = await find_grade_conflict(omar, assignment=room.assignment, student=seen.student)
+    assert conflict is not None
+    await resolve_grade_conflict(
+        omar, assignment=room.assignment, row=await load_row(room), conflict=conflict, keep_mine=True
+    )
+    assert await released_total(room) == 9500
 
 
 def test_autograder_leaves_a_late_version_to_staff(room: Classroom, tmp_path: Path) -> None:
@@ -270,77 +261,71 @@ def test_autograder_leaves_a_late_version_to_staff(room: Classroom, tmp_path: Pa
     asyncio.run(scenario())
 
 
-def test_zero_for_missing_work_waits_until_the_work_is_graded(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        omar, book = room.instructor, await load(room)
-        await submit_late(room, tmp_path)
-        zero = editing.parse_edit(book, book.lines[0], 0, "0")  # the cell still said "missing"
-        assert await editing.save_edits(omar, course=room.course, edits=[zero]) == []
-        await save(omar, await load_row(room), 0, "Where is it?")
-        await return_newest_file(room, tmp_path)
-        assert await released_total(room) is None
-        rubric = Rubric(tuple(Criterion(n, f"Part {n}", CriterionKind.POINTS, 1000) for n in (1, 2)))
-        await rubrics.save_criterion_scores(
-            omar, assignment=room.assignment, row=await load_row(room), rubric=rubric, scores={1: (900, "")}
-        )
-        assert await released_total(room) is None, "the rubric is incomplete"
+@async_test
+async def test_zero_for_missing_work_waits_until_the_work_is_graded(room: Classroom, tmp_path: Path) -> None:
+    omar, book = room.instructor, await load(room)
+    await submit_late(room, tmp_path)
+    zero = editing.parse_edit(book, book.lines[0], 0, "0")  # the cell still said "missing"
+    assert await editing.save_edits(omar, course=room.course, edits=[zero]) == []
+    await save(omar, await load_row(room), 0, "Where is it?")
+    await return_newest_file(room, tmp_path)
+    assert await released_total(room) is None
+    rubric = Rubric(tuple(Criterion(n, f"Part {n}", CriterionKind.POINTS, 1000) for n in (1, 2)))
+    await rubrics.save_criterion_scores(
+        omar, assignment=room.assignment, row=await load_row(room), rubric=rubric, scores={1: (900, "")}
+    )
+    assert await released_total(room) is None, "the rubric is incomplete"
 
-        book = await load(room)
-        entry = editing.parse_edit(book, book.lines[0], 0, "18")
-        for edit in (entry, entry.inverse(entry.before.latest)):
-            assert await editing.save_edits(omar, course=room.course, edits=[edit]) == []
-        assert await released_total(room) is None
-        await paste(room, "18")
-        assert await released_total(room) == 4000
-
-    asyncio.run(scenario())
+    book = await load(room)
+    entry = editing.parse_edit(book, book.lines[0], 0, "18")
+    for edit in (entry, entry.inverse(entry.before.latest)):
+        assert await editing.save_edits(omar, course=room.course, edits=[edit]) == []
+    assert await released_total(room) is None
+    await paste(room, "18")
+    assert await released_total(room) == 4000
 
 
-def test_zero_is_not_released_if_work_arrives_after_the_preview(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        await paste(room, "0")
-        preview = await preview_release(room.instructor, assignment=room.assignment)
-        await submit(room, tmp_path)
-        with pytest.raises(CommandRejectedError):
-            await release_grades(room.instructor, preview=preview)
-        row = await load_row(room)
-        await save(room.instructor, choose_version(row, row.submission), 0)
-        assert await released_total(room) == 0
-
-    asyncio.run(scenario())
-
-
-def test_zero_for_a_missed_quiz_gives_way_to_an_attempt_that_awaits_review(room: Classroom) -> None:
-    async def scenario() -> None:
-        omar, mia = room.instructor, room.students[0]
-        room.assignment = (await open_exam(omar, room.course, key=sample_quiz("essay"))).assignment
-        await save(omar, await load_row(room), 0)
-        attempt = await start_attempt(mia, room.assignment)
-        attempt.answer(Response(attempt.prompts[0].item, ("Because.",)))
-        await mia.wait_for_outcome(await attempt.submit(), "")
-        await QuizScorer(omar, room.assignment).score()
-        assert not (await load_row(room)).is_outdated
-        assert await released_total(room) is None
-
-    asyncio.run(scenario())
+@async_test
+async def test_zero_is_not_released_if_work_arrives_after_the_preview(
+    room: Classroom, tmp_path: Path
+) -> None:
+    await paste(room, "0")
+    preview = await preview_release(room.instructor, assignment=room.assignment)
+    await submit(room, tmp_path)
+    with pytest.raises(CommandRejectedError):
+        await release_grades(room.instructor, preview=preview)
+    row = await load_row(room)
+    await save(room.instructor, choose_version(row, row.submission), 0)
+    assert await released_total(room) == 0
 
 
-def test_unsent_zero_remembers_that_the_work_was_missing(room: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        row, zero = await load_row(room), GradeContent(0)
-        await save_grade_form(
-            room.instructor,
-            assignment=room.assignment,
-            student=row.student,
-            content=zero,
-            base_grade=None,
-            choice=row.choice_for(zero),
-        )
-        await submit(room, tmp_path)
-        await save(room.instructor, await load_row(room), 0)
-        assert await released_total(room) is None
+@async_test
+async def test_zero_for_a_missed_quiz_gives_way_to_an_attempt_that_awaits_review(room: Classroom) -> None:
+    omar, mia = room.instructor, room.students[0]
+    room.assignment = (await open_exam(omar, room.course, key=sample_quiz("essay"))).assignment
+    await save(omar, await load_row(room), 0)
+    attempt = await start_attempt(mia, room.assignment)
+    attempt.answer(Response(attempt.prompts[0].item, ("Because.",)))
+    await mia.wait_for_outcome(await attempt.submit(), "")
+    await QuizScorer(omar, room.assignment).score()
+    assert not (await load_row(room)).is_outdated
+    assert await released_total(room) is None
 
-    asyncio.run(scenario())
+
+@async_test
+async def test_unsent_zero_remembers_that_the_work_was_missing(room: Classroom, tmp_path: Path) -> None:
+    row, zero = await load_row(room), GradeContent(0)
+    await save_grade_form(
+        room.instructor,
+        assignment=room.assignment,
+        student=row.student,
+        content=zero,
+        base_grade=None,
+        choice=row.choice_for(zero),
+    )
+    await submit(room, tmp_path)
+    await save(room.instructor, await load_row(room), 0)
+    assert await released_total(room) is None
 
 
 def test_zero_entered_offline_is_withheld_once_the_work_has_arrived(

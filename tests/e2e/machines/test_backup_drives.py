@@ -20,6 +20,7 @@ from lms_desktop.protocol.local import BackupContents, BackupState
 from lms_desktop.system import filesystem
 from tests.e2e.lab import Classroom, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.machines.drives import mounted_fat, needs_fat
 from tests.support.machines.drives import stick as stick
 from tests.support.polling import eventually
@@ -61,11 +62,12 @@ def test_only_staff_back_up_and_only_to_another_drive(
     assert asyncio.run(backup.get_backup_state(classroom.admin)).last is None
 
 
-def test_a_nightly_backup_on_the_computers_own_disk_does_not_count(
+@async_test
+async def test_a_nightly_backup_on_the_computers_own_disk_does_not_count(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    asyncio.run(back_up(classroom.admin, tmp_path))
-    state = asyncio.run(backup.get_backup_state(classroom.admin))
+    await back_up(classroom.admin, tmp_path)
+    state = await backup.get_backup_state(classroom.admin)
     assert state.last is None
     assert "another drive" in backup.format_backup_warning(state)
 

@@ -15,6 +15,7 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
@@ -57,60 +58,58 @@ async def _logs(classroom: Classroom, folder: Path) -> str:
     return "\n".join((*exported, *logs))
 
 
-def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
-            computers = classroom.school.nodes
-            await wait_for_voters(computers)
-            student = classroom.students[0]
-            work = tmp_path / "Zebedee's private essay.pdf"
-            work.write_bytes(pdfs.sample(tmp_path).read_bytes())
-            await submit_file(student, classroom.assignment, work)
-            await threads.ask_instructor(student, course=classroom.course, text=QUESTION)
-            unauthorized = machines.set_storage_node(student, machine=2, storage_node=False)
-            with pytest.raises(Exception, match="administrator"):
-                await unauthorized
+@async_test
+async def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
+        computers = classroom.school.nodes
+        await wait_for_voters(computers)
+        student = classroom.students[0]
+        work = tmp_path / "Zebedee's private essay.pdf"
+        work.write_bytes(pdfs.sample(tmp_path).read_bytes())
+        await submit_file(student, classroom.assignment, work)
+        await threads.ask_instructor(student, course=classroom.course, text=QUESTION)
+        unauthorized = machines.set_storage_node(student, machine=2, storage_node=False)
+        with pytest.raises(Exception, match="administrator"):
+            await unauthorized
 
-            status, findings = await asyncio.to_thread(doctor, computers[0].data)
-            assert status == 0, findings
-            for area in ("folder", "disk", "key", "permissions", "service", "school", "quorum", "clock"):
-                assert states(findings, area) == {"ok"}, (area, findings[area])
-            assert states(findings, "network") == {"ok"}
-            assert all(
-                finding["fix"] for area in findings.values() for finding in area if finding["state"] == "note"
-            )
-            status, findings = await asyncio.to_thread(doctor, computers[0].data, "b")
-            assert (status, states(findings, "reachability")) == (0, {"ok"})
+        status, findings = await asyncio.to_thread(doctor, computers[0].data)
+        assert status == 0, findings
+        for area in ("folder", "disk", "key", "permissions", "service", "school", "quorum", "clock"):
+            assert states(findings, area) == {"ok"}, (area, findings[area])
+        assert states(findings, "network") == {"ok"}
+        assert all(
+            finding["fix"] for area in findings.values() for finding in area if finding["state"] == "note"
+        )
+        status, findings = await asyncio.to_thread(doctor, computers[0].data, "b")
+        assert (status, states(findings, "reachability")) == (0, {"ok"})
 
-            await classroom.school.kill(computers[1])
+        await classroom.school.kill(computers[1])
 
-            async def is_offline() -> bool:
-                page = await machines.load_overview(classroom.admin)
-                return not next(row.online for row in page.machines if row.name == "B")
+        async def is_offline() -> bool:
+            page = await machines.load_overview(classroom.admin)
+            return not next(row.online for row in page.machines if row.name == "B")
 
-            await eventually(is_offline)
-            status, findings = await asyncio.to_thread(doctor, computers[0].data, "B")
-            assert status == 1
-            assert "connection refused" in findings["consensus"][0]["what"]
-            assert "Start the background service" in findings["files"][0]["fix"]
-            status, findings = await asyncio.to_thread(doctor, computers[0].data, "PC-99")
-            assert "No computer named PC-99" in findings["machine"][0]["what"]
-            _status, findings = await asyncio.to_thread(doctor, computers[0].data)
-            assert "B" in findings["network"][-1]["what"]
-            status, findings = await asyncio.to_thread(doctor, computers[1].data)
-            assert states(findings, "service") == {"note"}, "a stopped node must be reported"
-            assert states(findings, "school") == {"ok"}, "the ledger must still be readable"
-            (computers[1].data / "machine.key").chmod(0o644)
-            _status, findings = await asyncio.to_thread(doctor, computers[1].data)
-            assert states(findings, "permissions") == {"fault"}
+        await eventually(is_offline)
+        status, findings = await asyncio.to_thread(doctor, computers[0].data, "B")
+        assert status == 1
+        assert "connection refused" in findings["consensus"][0]["what"]
+        assert "Start the background service" in findings["files"][0]["fix"]
+        status, findings = await asyncio.to_thread(doctor, computers[0].data, "PC-99")
+        assert "No computer named PC-99" in findings["machine"][0]["what"]
+        _status, findings = await asyncio.to_thread(doctor, computers[0].data)
+        assert "B" in findings["network"][-1]["what"]
+        status, findings = await asyncio.to_thread(doctor, computers[1].data)
+        assert states(findings, "service") == {"note"}, "a stopped node must be reported"
+        assert states(findings, "school") == {"ok"}, "the ledger must still be readable"
+        (computers[1].data / "machine.key").chmod(0o644)
+        _status, findings = await asyncio.to_thread(doctor, computers[1].data)
+        assert states(findings, "permissions") == {"fault"}
 
-            log_text = await _logs(classroom, tmp_path)
-            people = [classroom.admin, classroom.instructor, *classroom.students]
-            secrets = [person.person.name for person in people]
-            for secret in (*secrets, "Zebedee", "Testing", "Work 1", "sorting loop"):
-                assert secret not in log_text, secret
-
-    asyncio.run(run())
+        log_text = await _logs(classroom, tmp_path)
+        people = [classroom.admin, classroom.instructor, *classroom.students]
+        secrets = [person.person.name for person in people]
+        for secret in (*secrets, "Zebedee", "Testing", "Work 1", "sorting loop"):
+            assert secret not in log_text, secret
 
 
 def test_missing_data_folder_is_reported_as_a_note(tmp_path: Path) -> None:

@@ -40,6 +40,7 @@ from tests.e2e.lab import (
     sign_in,
     submit_file,
 )
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam, write_essay
@@ -77,57 +78,53 @@ def classroom(small_disk: Path) -> Iterator[Classroom]:
         school.close()
 
 
-def test_a_disk_that_fills_up_while_uploading_loses_nothing(
+@async_test
+async def test_a_disk_that_fills_up_while_uploading_loses_nothing(
     classroom: Classroom, small_disk: Path, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        (student,) = classroom.students
-        path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", random.Random(1).randbytes(FILE_BYTES))
-        prepared = await submit.prepare_submission(student, assignment=classroom.assignment, paths=[path])
-        steps: list[submit.SubmissionProgress] = []
-        with pytest.raises(NodeRequestError, match="disk") as caught:
-            await submit.submit_files(
-                student, assignment=classroom.assignment, prepared=prepared, on_progress=steps.append
-            )
-        assert caught.value.code == "disk_full"
-        assert "Free up" in str(caught.value)
-        assert steps, "the disk was full before the upload began"
-        page = await load_assignment_details(student, assignment=classroom.assignment)
-        assert not page.versions
-        assert not page.pending
-
-        assert _mount(small_disk, RESERVED_BYTES + 4 * FILE_BYTES, remount=True)
-        (upload,) = await submit.list_pending_uploads(student)
-        item = await submit.resume_upload(student, upload=upload)
-        item = await submit.wait_for_submission(student, item=item, until=ItemState.ACCEPTED)
-        assert item.state in (ItemState.ACCEPTED, ItemState.DURABLE)
-        (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
-        content = await read_single_file(await submit.open_own_submission(student, version=version))
-        assert hashlib.sha256(content).digest() == sha256_of(path)
-        assert not await submit.list_pending_uploads(student)
-
-    asyncio.run(run())
-
-
-def test_node_starts_after_a_power_cut_on_a_full_disk_without_its_index(
-    classroom: Classroom, small_disk: Path, tmp_path: Path
-) -> None:
-    async def run() -> None:
-        (node,), (student,) = classroom.school.nodes, classroom.students
-        (path := tmp_path / "work.bin").write_bytes(os.urandom(1_050_000))
-        await submit_file(student, classroom.assignment, path)
-        node.kill()
-        for index in node.data.glob("blobs/index.db*"):
-            index.unlink()
-        assert _mount(small_disk, shutil.disk_usage(small_disk).used, remount=True)
-        await node.restart()
-        (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
-        assert (
-            await read_single_file(await submit.open_own_submission(student, version=version))
-            == path.read_bytes()
+    (student,) = classroom.students
+    path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", random.Random(1).randbytes(FILE_BYTES))
+    prepared = await submit.prepare_submission(student, assignment=classroom.assignment, paths=[path])
+    steps: list[submit.SubmissionProgress] = []
+    with pytest.raises(NodeRequestError, match="disk") as caught:
+        await submit.submit_files(
+            student, assignment=classroom.assignment, prepared=prepared, on_progress=steps.append
         )
+    assert caught.value.code == "disk_full"
+    assert "Free up" in str(caught.value)
+    assert steps, "the disk was full before the upload began"
+    page = await load_assignment_details(student, assignment=classroom.assignment)
+    assert not page.versions
+    assert not page.pending
 
-    asyncio.run(run())
+    assert _mount(small_disk, RESERVED_BYTES + 4 * FILE_BYTES, remount=True)
+    (upload,) = await submit.list_pending_uploads(student)
+    item = await submit.resume_upload(student, upload=upload)
+    item = await submit.wait_for_submission(student, item=item, until=ItemState.ACCEPTED)
+    assert item.state in (ItemState.ACCEPTED, ItemState.DURABLE)
+    (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
+    content = await read_single_file(await submit.open_own_submission(student, version=version))
+    assert hashlib.sha256(content).digest() == sha256_of(path)
+    assert not await submit.list_pending_uploads(student)
+
+
+@async_test
+async def test_node_starts_after_a_power_cut_on_a_full_disk_without_its_index(
+    classroom: Classroom, small_disk: Path, tmp_path: Path
+) -> None:
+    (node,), (student,) = classroom.school.nodes, classroom.students
+    (path := tmp_path / "work.bin").write_bytes(os.urandom(1_050_000))
+    await submit_file(student, classroom.assignment, path)
+    node.kill()
+    for index in node.data.glob("blobs/index.db*"):
+        index.unlink()
+    assert _mount(small_disk, shutil.disk_usage(small_disk).used, remount=True)
+    await node.restart()
+    (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
+    assert (
+        await read_single_file(await submit.open_own_submission(student, version=version))
+        == path.read_bytes()
+    )
 
 
 @pytest.fixture
@@ -153,34 +150,32 @@ async def guest_on(disk: Path, lab: Classroom) -> AsyncIterator[tuple[DemoNode, 
         yield guest, await sign_in(lab.school, lab.students[0].person.username, guest)
 
 
-def test_cache_gives_way_and_work_continues_when_the_disk_fills(
+@async_test
+async def test_cache_gives_way_and_work_continues_when_the_disk_fills(
     lab: Classroom, small_disk: Path, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        assert _mount(small_disk, 600_000_000, remount=True)
-        (path := tmp_path / "clip.bin").write_bytes(os.urandom(3_000_000))
-        sent = await add_material(lab.instructor, course=lab.course, content=Material("Clip"), paths=[path])
-        files = (await course.get_material(lab.instructor, sent.record_id)).content.files
-        assert files is not None
-        async with guest_on(small_disk, lab) as (guest, student):
-            assert "almost full on G" in await eventually(lambda: machines.load_space_warning(lab.admin))
-            assert not has_blob(guest, files.manifest)
-            await guest.link.call(ActivateCourses((lab.course,)))
-            await eventually(lambda: has_blob(guest, files.manifest))
+    assert _mount(small_disk, 600_000_000, remount=True)
+    (path := tmp_path / "clip.bin").write_bytes(os.urandom(3_000_000))
+    sent = await add_material(lab.instructor, course=lab.course, content=Material("Clip"), paths=[path])
+    files = (await course.get_material(lab.instructor, sent.record_id)).content.files
+    assert files is not None
+    async with guest_on(small_disk, lab) as (guest, student):
+        assert "almost full on G" in await eventually(lambda: machines.load_space_warning(lab.admin))
+        assert not has_blob(guest, files.manifest)
+        await guest.link.call(ActivateCourses((lab.course,)))
+        await eventually(lambda: has_blob(guest, files.manifest))
 
-            assert _mount(small_disk, 450_000_000, remount=True)
-            await eventually(lambda: not has_blob(guest, files.manifest))
-            stored = await course.open_material(student, material=sent.record_id)
-            assert await read_single_file(stored) == path.read_bytes()
-            assert (await submit_file(student, lab.assignment, path)).state is ItemState.ACCEPTED
+        assert _mount(small_disk, 450_000_000, remount=True)
+        await eventually(lambda: not has_blob(guest, files.manifest))
+        stored = await course.open_material(student, material=sent.record_id)
+        assert await read_single_file(stored) == path.read_bytes()
+        assert (await submit_file(student, lab.assignment, path)).state is ItemState.ACCEPTED
 
-            assert _mount(small_disk, 50_000_000, remount=True)
-            quiz = await open_exam(lab.instructor, lab.course, [student])
-            attempt = await start_attempt(student, quiz.assignment)
-            write_essay(attempt, "Because the axis is tilted.")
-            await student.wait_for_outcome(await attempt.submit(), "")
-
-    asyncio.run(scenario())
+        assert _mount(small_disk, 50_000_000, remount=True)
+        quiz = await open_exam(lab.instructor, lab.course, [student])
+        attempt = await start_attempt(student, quiz.assignment)
+        write_essay(attempt, "Because the axis is tilted.")
+        await student.wait_for_outcome(await attempt.submit(), "")
 
 
 def test_stopped_computer_with_a_full_disk_is_backed_up(

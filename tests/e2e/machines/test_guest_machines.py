@@ -20,6 +20,7 @@ from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.machines.guest_machines import boot, wipe
 from tests.support.polling import eventually
 
@@ -30,127 +31,121 @@ async def guests(classroom: Classroom) -> list[SchoolMachine]:
     return [row for row in await classroom.admin.query(list_machines) if row.is_guest]
 
 
-def test_wiped_guest_rejoins_and_its_old_record_is_retired(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
-            await wait_for_voters(classroom.school.nodes)
-            (guest,) = create_demo_nodes(tmp_path / "guest", ("G",))
-            guest.data.mkdir(parents=True, exist_ok=True)
-            await machines.create_provisioning_file(
-                classroom.admin, destination=guest.data / PROVISIONING_FILE, label="Room 12", guests=True
+@async_test
+async def test_wiped_guest_rejoins_and_its_old_record_is_retired(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
+        await wait_for_voters(classroom.school.nodes)
+        (guest,) = create_demo_nodes(tmp_path / "guest", ("G",))
+        guest.data.mkdir(parents=True, exist_ok=True)
+        await machines.create_provisioning_file(
+            classroom.admin, destination=guest.data / PROVISIONING_FILE, label="Room 12", guests=True
+        )
+        try:
+            await boot(guest)
+            assert (guest.data / PROVISIONING_FILE).exists(), "the guest needs it at the next boot"
+            (first,) = await eventually(lambda: guests(classroom))
+            assert first.active
+            assert not first.storage_node
+            with pytest.raises(CommandRejectedError) as caught:
+                await machines.set_storage_node(classroom.admin, machine=first.machine, storage_node=True)
+            assert caught.value.code == Outcome.GUEST_MACHINE
+
+            student = await sign_in(
+                guest.link,
+                username=classroom.students[0].person.username,
+                passphrase=classroom.passphrase(classroom.students[0].person.username),
+                user_data=tmp_path / "user",
             )
-            try:
-                await boot(guest)
-                assert (guest.data / PROVISIONING_FILE).exists(), "the guest needs it at the next boot"
-                (first,) = await eventually(lambda: guests(classroom))
-                assert first.active
-                assert not first.storage_node
-                with pytest.raises(CommandRejectedError) as caught:
-                    await machines.set_storage_node(classroom.admin, machine=first.machine, storage_node=True)
-                assert caught.value.code == Outcome.GUEST_MACHINE
-
-                student = await sign_in(
-                    guest.link,
-                    username=classroom.students[0].person.username,
-                    passphrase=classroom.passphrase(classroom.students[0].person.username),
-                    user_data=tmp_path / "user",
-                )
-                item = await submit_file(
-                    student, classroom.assignment, pdfs.sample(tmp_path), until=ItemState.DURABLE
-                )
-                assert item.state is ItemState.DURABLE
-                status = await student.status()
-                assert (status.unsynced, status.guest, status.role) == (0, True, "learner")
-
-                await asyncio.to_thread(guest.stop)
-                wipe(guest)
-                await boot(guest)
-
-                async def replaced() -> bool:
-                    rows = {row.machine: row.active for row in await guests(classroom)}
-                    return len(rows) == 1 and first.machine not in rows
-
-                await eventually(replaced)
-                page = await machines.load_overview(classroom.admin)
-                assert sum(row.guest for row in page.machines) == 1, "retired guests are not listed"
-
-                async def can_shut_down() -> bool:
-                    return machines.check_lab_shutdown(await machines.load_overview(classroom.admin)).safe
-
-                await eventually(can_shut_down)
-                session = await sign_in(
-                    guest.link,
-                    username=classroom.students[0].person.username,
-                    passphrase=classroom.passphrase(classroom.students[0].person.username),
-                    user_data=tmp_path / "user",
-                )
-
-                async def has_submission() -> bool:
-                    page = await load_assignment_details(session, assignment=classroom.assignment)
-                    return len(page.versions) == 1
-
-                await eventually(has_submission)
-
-                # A disk image taken after joining contains keys from an earlier boot.
-                (second,) = [row for row in await guests(classroom) if row.active]
-                await asyncio.to_thread(guest.stop)
-                (guest.data / GUEST_FILE).write_text('{"run": "another", "joined_ms": 0}')
-                await boot(guest)
-
-                async def renewed() -> bool:
-                    rows = {row.machine: row.active for row in await guests(classroom)}
-                    return len(rows) == 1 and second.machine not in rows
-
-                await eventually(renewed)
-
-                token = (await machines.list_provisioning_tokens(classroom.admin))[0]
-                assert token.label == "Room 12"
-                await machines.revoke_provisioning_token(classroom.admin, token=token.token)
-                assert not [
-                    row
-                    for row in await machines.list_provisioning_tokens(classroom.admin)
-                    if row.uses is None
-                ]
-            finally:
-                await asyncio.to_thread(guest.close)
-
-    asyncio.run(run())
-
-
-def test_machine_is_flagged_until_its_submission_is_durable(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
-            await wait_for_voters(classroom.school.nodes)
-            a, b, _ = classroom.school.nodes
-
-            async def row_of(name: str) -> tuple[MachineInfo, machines.MachinesOverview]:
-                page = await machines.load_overview(classroom.students[0])
-                return next(row for row in page.machines if row.name == name), page
-
-            for computer in (a, b):
-                await classroom.school.kill(computer)
-            student = classroom.students[0]
-            prepared = await submit.prepare_submission(
-                student, assignment=classroom.assignment, paths=[pdfs.sample(tmp_path)]
+            item = await submit_file(
+                student, classroom.assignment, pdfs.sample(tmp_path), until=ItemState.DURABLE
             )
-            await submit.submit_files(student, assignment=classroom.assignment, prepared=prepared)
-            assert (await student.status()).unsynced == 1
+            assert item.state is ItemState.DURABLE
+            status = await student.status()
+            assert (status.unsynced, status.guest, status.role) == (0, True, "learner")
 
-            async def is_reported() -> bool:
-                row, page = await row_of("C")
-                answer = machines.check_lab_shutdown(page)
-                return row.unsynced == 1 and not answer.safe and set(answer.needed) == {"A", "B"}
+            await asyncio.to_thread(guest.stop)
+            wipe(guest)
+            await boot(guest)
 
-            await eventually(is_reported)
-            row, page = await row_of("C")
-            assert machines.check_machine_shutdown(row, page).safe is False
-            for computer in (a, b):
-                await classroom.school.restart(computer)
+            async def replaced() -> bool:
+                rows = {row.machine: row.active for row in await guests(classroom)}
+                return len(rows) == 1 and first.machine not in rows
+
+            await eventually(replaced)
+            page = await machines.load_overview(classroom.admin)
+            assert sum(row.guest for row in page.machines) == 1, "retired guests are not listed"
 
             async def can_shut_down() -> bool:
-                return machines.check_lab_shutdown((await row_of("C"))[1]).safe
+                return machines.check_lab_shutdown(await machines.load_overview(classroom.admin)).safe
 
             await eventually(can_shut_down)
-            assert (await student.status()).unsynced == 0
+            session = await sign_in(
+                guest.link,
+                username=classroom.students[0].person.username,
+                passphrase=classroom.passphrase(classroom.students[0].person.username),
+                user_data=tmp_path / "user",
+            )
 
-    asyncio.run(run())
+            async def has_submission() -> bool:
+                page = await load_assignment_details(session, assignment=classroom.assignment)
+                return len(page.versions) == 1
+
+            await eventually(has_submission)
+
+            # A disk image taken after joining contains keys from an earlier boot.
+            (second,) = [row for row in await guests(classroom) if row.active]
+            await asyncio.to_thread(guest.stop)
+            (guest.data / GUEST_FILE).write_text('{"run": "another", "joined_ms": 0}')
+            await boot(guest)
+
+            async def renewed() -> bool:
+                rows = {row.machine: row.active for row in await guests(classroom)}
+                return len(rows) == 1 and second.machine not in rows
+
+            await eventually(renewed)
+
+            token = (await machines.list_provisioning_tokens(classroom.admin))[0]
+            assert token.label == "Room 12"
+            await machines.revoke_provisioning_token(classroom.admin, token=token.token)
+            assert not [
+                row for row in await machines.list_provisioning_tokens(classroom.admin) if row.uses is None
+            ]
+        finally:
+            await asyncio.to_thread(guest.close)
+
+
+@async_test
+async def test_machine_is_flagged_until_its_submission_is_durable(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path / "school", ("A", "B", "C")) as classroom:
+        await wait_for_voters(classroom.school.nodes)
+        a, b, _ = classroom.school.nodes
+
+        async def row_of(name: str) -> tuple[MachineInfo, machines.MachinesOverview]:
+            page = await machines.load_overview(classroom.students[0])
+            return next(row for row in page.machines if row.name == name), page
+
+        for computer in (a, b):
+            await classroom.school.kill(computer)
+        student = classroom.students[0]
+        prepared = await submit.prepare_submission(
+            student, assignment=classroom.assignment, paths=[pdfs.sample(tmp_path)]
+        )
+        await submit.submit_files(student, assignment=classroom.assignment, prepared=prepared)
+        assert (await student.status()).unsynced == 1
+
+        async def is_reported() -> bool:
+            row, page = await row_of("C")
+            answer = machines.check_lab_shutdown(page)
+            return row.unsynced == 1 and not answer.safe and set(answer.needed) == {"A", "B"}
+
+        await eventually(is_reported)
+        row, page = await row_of("C")
+        assert machines.check_machine_shutdown(row, page).safe is False
+        for computer in (a, b):
+            await classroom.school.restart(computer)
+
+        async def can_shut_down() -> bool:
+            return machines.check_lab_shutdown((await row_of("C"))[1]).safe
+
+        await eventually(can_shut_down)
+        assert (await student.status()).unsynced == 0

@@ -32,6 +32,7 @@ from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, read_work, teach_and_finish, wait_until_freed
+from tests.support.async_tests import async_test
 from tests.support.grades.terms import define_terms
 from tests.support.machines.drives import mounted_fat, needs_fat
 from tests.support.polling import eventually, until
@@ -78,64 +79,60 @@ async def join(room: Classroom, node: DemoNode, *, as_guest: bool = False) -> No
     await wait_until_caught_up(node, room.admin)
 
 
-def test_files_that_were_deleted_again_by_a_restart_are_not_attached(
+@async_test
+async def test_files_that_were_deleted_again_by_a_restart_are_not_attached(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        (node,) = classroom.school.nodes
-        year = await teach_and_finish(classroom, tmp_path)
-        await archive_year(admin, year.id, tmp_path)
-        wait_until_freed(node)
-        loaded = await load_year_archive(admin, year.id, two_drives(tmp_path)[0], ignore_progress)
-        node.stop()
-        await node.restart()
-        wait_until_freed(node)
-        with pytest.raises(ClientError, match="removed from this computer"):
-            await attach_year_files(admin, loaded)
-        assert (await load_year_space(admin))[0].stored_bytes == 0
-        await attach_year(admin, year.id, tmp_path)
-        assert await read_work(classroom, year.versions[0]) == WORK
-
-    asyncio.run(scenario())
+    admin = classroom.admin
+    (node,) = classroom.school.nodes
+    year = await teach_and_finish(classroom, tmp_path)
+    await archive_year(admin, year.id, tmp_path)
+    wait_until_freed(node)
+    loaded = await load_year_archive(admin, year.id, two_drives(tmp_path)[0], ignore_progress)
+    node.stop()
+    await node.restart()
+    wait_until_freed(node)
+    with pytest.raises(ClientError, match="removed from this computer"):
+        await attach_year_files(admin, loaded)
+    assert (await load_year_space(admin))[0].stored_bytes == 0
+    await attach_year(admin, year.id, tmp_path)
+    assert await read_work(classroom, year.versions[0]) == WORK
 
 
 @pytest.mark.slow
-def test_a_backup_ignores_the_remains_of_freed_files(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        year = await teach_and_finish(classroom, tmp_path)
-        manifest = await get_manifest(admin.link, year.versions[0].manifest)
-        await archive_year(admin, year.id, tmp_path)
-        wait_until_freed(classroom.school.nodes[0])
-        await admin.link.call(PutManifest(manifest.encode()))  # as when attaching is interrupted
-        contents = (await back_up(admin, two_drives(tmp_path)[0])).contents
-        assert (contents.files, contents.missing) == (0, 0)
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_backup_ignores_the_remains_of_freed_files(classroom: Classroom, tmp_path: Path) -> None:
+    admin = classroom.admin
+    year = await teach_and_finish(classroom, tmp_path)
+    manifest = await get_manifest(admin.link, year.versions[0].manifest)
+    await archive_year(admin, year.id, tmp_path)
+    wait_until_freed(classroom.school.nodes[0])
+    await admin.link.call(PutManifest(manifest.encode()))  # as when attaching is interrupted
+    contents = (await back_up(admin, two_drives(tmp_path)[0])).contents
+    assert (contents.files, contents.missing) == (0, 0)
 
 
-def test_a_student_cannot_fill_the_drives_by_repeating_a_chunk(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        student = classroom.students[0]
-        year_id = await start_year(classroom)
-        blob = await upload_blob(student, bytes(10_000))
-        honest = await get_manifest(student.link, blob.manifest)
-        size = honest.total_size
-        repeated = Manifest(100 * size, size, 100 * honest.hashes).encode()
-        await student.link.call(PutManifest(repeated))
-        await save_record(
-            student,
-            WorkspaceCheckpoint((1, 1), 0, 1, 1, blob),
-            course=classroom.course,
-            assignment=classroom.assignment,
-            student=student.person.number,
-            linked_blobs={manifest_hash(repeated): 1},
-        )
-        await finish_year(classroom.admin, year_id)
-        assert (await write_copies(classroom.admin, year_id, tmp_path)).files == {blob.manifest}
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_student_cannot_fill_the_drives_by_repeating_a_chunk(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    student = classroom.students[0]
+    year_id = await start_year(classroom)
+    blob = await upload_blob(student, bytes(10_000))
+    honest = await get_manifest(student.link, blob.manifest)
+    size = honest.total_size
+    repeated = Manifest(100 * size, size, 100 * honest.hashes).encode()
+    await student.link.call(PutManifest(repeated))
+    await save_record(
+        student,
+        WorkspaceCheckpoint((1, 1), 0, 1, 1, blob),
+        course=classroom.course,
+        assignment=classroom.assignment,
+        student=student.person.number,
+        linked_blobs={manifest_hash(repeated): 1},
+    )
+    await finish_year(classroom.admin, year_id)
+    assert (await write_copies(classroom.admin, year_id, tmp_path)).files == {blob.manifest}
 
 
 @pytest.mark.slow
@@ -196,67 +193,57 @@ def test_a_computer_that_cannot_attach_keeps_the_work_that_it_may_resend(
 
 
 @pytest.mark.slow
-def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        school = lab.school
-        a, b, c = school.nodes
-        year_id = await start_year(lab)
-        await wait_until_caught_up(b, lab.admin)
-        b.stop()
-        work = write_work(tmp_path)
-        await submit_file(lab.students[0], lab.assignment, work)
-        await wait_until_caught_up(a, lab.students[0])
-        row = await grading_row(lab.instructor, lab.assignment)
-        await return_files(
-            lab.instructor, assignment=lab.assignment, row=row, files=await validate_files([work])
-        )
-        await finish_year(lab.admin, year_id)
-        copies = await archive_year(lab.admin, year_id, tmp_path)
-        await wait_until_caught_up(c, lab.admin)
-        for node in (a, c):
-            node.stop()
-            # In a larger school, the work would be durable without B, and its authors' copies freed.
-            shutil.rmtree(node.data / "blobs")
+@async_test
+async def test_an_archive_supplies_work_that_a_disaster_recovery_lost(lab: Classroom, tmp_path: Path) -> None:
+    school = lab.school
+    a, b, c = school.nodes
+    year_id = await start_year(lab)
+    await wait_until_caught_up(b, lab.admin)
+    b.stop()
+    work = write_work(tmp_path)
+    await submit_file(lab.students[0], lab.assignment, work)
+    await wait_until_caught_up(a, lab.students[0])
+    row = await grading_row(lab.instructor, lab.assignment)
+    await return_files(lab.instructor, assignment=lab.assignment, row=row, files=await validate_files([work]))
+    await finish_year(lab.admin, year_id)
+    copies = await archive_year(lab.admin, year_id, tmp_path)
+    await wait_until_caught_up(c, lab.admin)
+    for node in (a, c):
+        node.stop()
+        # In a larger school, the work would be durable without B, and its authors' copies freed.
+        shutil.rmtree(node.data / "blobs")
 
-        await b.restart()
-        keys = RepairKeys("", "ines", lab.passphrase("ines"))
-        await repair_school(b.link, keys)
-        for node in (a, c):
-            await node.restart()
-            await repair_school(node.link, keys, choose=lambda history: history.epoch == 2)
-        lost = await wait_for_lost_changes(lab.instructor, 2)
-        await wait_for_lost_changes(await session_at(school, c), 2)
-        admin = await session_at(school, c, lab.admin.person.username)
-        assert (await attach_year(admin, year_id, tmp_path)).files == copies.files
-        (version,) = await eventually(
-            lambda: lab.instructor.query(list_assignment_submissions, lab.assignment)
-        )
-        assert await read_work(lab, version) == WORK
-        assert await restore_changes(lab.instructor, lost) == {}
-
-    asyncio.run(scenario())
+    await b.restart()
+    keys = RepairKeys("", "ines", lab.passphrase("ines"))
+    await repair_school(b.link, keys)
+    for node in (a, c):
+        await node.restart()
+        await repair_school(node.link, keys, choose=lambda history: history.epoch == 2)
+    lost = await wait_for_lost_changes(lab.instructor, 2)
+    await wait_for_lost_changes(await session_at(school, c), 2)
+    admin = await session_at(school, c, lab.admin.person.username)
+    assert (await attach_year(admin, year_id, tmp_path)).files == copies.files
+    (version,) = await eventually(lambda: lab.instructor.query(list_assignment_submissions, lab.assignment))
+    assert await read_work(lab, version) == WORK
+    assert await restore_changes(lab.instructor, lost) == {}
 
 
 @pytest.mark.slow
 @needs_fat
-def test_fat_drives_take_an_archive_and_attach_when_write_protected(
+@async_test
+async def test_fat_drives_take_an_archive_and_attach_when_write_protected(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        red, blue = two_drives(tmp_path)
-        year = await teach_and_finish(classroom, tmp_path)
-        with mounted_fat(tmp_path / "red.img", red, "rw+"), mounted_fat(tmp_path / "blue.img", blue, "rw+"):
-            await free_year_files(
-                admin, await write_year_archive(admin, year.id, (red, blue), ignore_progress)
-            )
-            await pass_wait(admin)
-            assert not (await write_year_archive(admin, year.id, (red, blue), ignore_progress)).problems
-        wait_until_freed(classroom.school.nodes[0])
-        with mounted_fat(tmp_path / "red.img", red, "ro"), mounted_fat(tmp_path / "blue.img", blue, "ro"):
-            with pytest.raises(InvalidFileError, match="read-only"):
-                await write_year_archive(admin, year.id, (red, blue), ignore_progress)
-            assert not (await attach_year(admin, year.id, tmp_path)).lacking
-        assert await read_work(classroom, year.versions[0]) == WORK
-
-    asyncio.run(scenario())
+    admin = classroom.admin
+    red, blue = two_drives(tmp_path)
+    year = await teach_and_finish(classroom, tmp_path)
+    with mounted_fat(tmp_path / "red.img", red, "rw+"), mounted_fat(tmp_path / "blue.img", blue, "rw+"):
+        await free_year_files(admin, await write_year_archive(admin, year.id, (red, blue), ignore_progress))
+        await pass_wait(admin)
+        assert not (await write_year_archive(admin, year.id, (red, blue), ignore_progress)).problems
+    wait_until_freed(classroom.school.nodes[0])
+    with mounted_fat(tmp_path / "red.img", red, "ro"), mounted_fat(tmp_path / "blue.img", blue, "ro"):
+        with pytest.raises(InvalidFileError, match="read-only"):
+            await write_year_archive(admin, year.id, (red, blue), ignore_progress)
+        assert not (await attach_year(admin, year.id, tmp_path)).lacking
+    assert await read_work(classroom, year.versions[0]) == WORK

@@ -47,45 +47,44 @@ from tests.support.recovery.year_archives import (
 )
 
 
-def test_every_computer_frees_and_regains_the_files_even_one_that_was_off(
+@async_test
+async def test_every_computer_frees_and_regains_the_files_even_one_that_was_off(
     lab: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        year = await teach_and_finish(lab, tmp_path)
-        (version,) = year.versions
-        nodes = lab.school.nodes
-        until(lambda: all(has_blob(node, version.manifest) for node in nodes))
-        machines = (await lab.admin.link.call(ListMachines())).machines
-        leader = next(machine.name for machine in machines if machine.role == "leader")
-        absent = next(node for node in nodes[1:] if node.name != leader)
-        absent.kill()
-        await archive_year(lab.admin, year.id, tmp_path)
-        await absent.restart()
-        for node in nodes:
-            wait_until_freed(node)
+    year = await teach_and_finish(lab, tmp_path)
+    (version,) = year.versions
+    nodes = lab.school.nodes
+    until(lambda: all(has_blob(node, version.manifest) for node in nodes))
+    machines = (await lab.admin.link.call(ListMachines())).machines
+    leader = next(machine.name for machine in machines if machine.role == "leader")
+    absent = next(node for node in nodes[1:] if node.name != leader)
+    absent.kill()
+    await archive_year(lab.admin, year.id, tmp_path)
+    await absent.restart()
+    for node in nodes:
+        wait_until_freed(node)
 
-        with pytest.raises(NodeRequestError, match=f"year archive {year.name}") as caught:
-            await read_work(lab, version)
-        assert year.name.encode() in error_reply(1, caught.value)
-        assert (await load_gradebook(lab.students[0], course=lab.course)).lines[0].percent == 7500
-        assert (await load_receipt(lab.students[0], version=version)).details.files
-        (space,) = await load_year_space(lab.admin)
-        assert (space.stored_bytes, space.freed_bytes) == (0, len(WORK))
+    with pytest.raises(NodeRequestError, match=f"year archive {year.name}") as caught:
+        await read_work(lab, version)
+    assert year.name.encode() in error_reply(1, caught.value)
+    assert (await load_gradebook(lab.students[0], course=lab.course)).lines[0].percent == 7500
+    assert (await load_receipt(lab.students[0], version=version)).details.files
+    (space,) = await load_year_space(lab.admin)
+    assert (space.stored_bytes, space.freed_bytes) == (0, len(WORK))
 
-        await attach_year(lab.admin, year.id, tmp_path)
-        until(lambda: all(has_blob(node, version.manifest) for node in nodes))
-        assert await read_work(lab, version) == WORK
+    await attach_year(lab.admin, year.id, tmp_path)
+    until(lambda: all(has_blob(node, version.manifest) for node in nodes))
+    assert await read_work(lab, version) == WORK
 
-        parts = list_parts(tmp_path)
-        await archive_year(lab.admin, year.id, tmp_path)
-        assert list_parts(tmp_path) == parts
-        for node in nodes:
-            wait_until_freed(node)
-
-    asyncio.run(scenario())
+    parts = list_parts(tmp_path)
+    await archive_year(lab.admin, year.id, tmp_path)
+    assert list_parts(tmp_path) == parts
+    for node in nodes:
+        wait_until_freed(node)
 
 
-def test_bad_drives_free_nothing_and_a_repetition_finishes(
+@async_test
+async def test_bad_drives_free_nothing_and_a_repetition_finishes(
     classroom: Classroom, stick: Path, tmp_path: Path
 ) -> None:
     admin = classroom.admin
@@ -104,54 +103,51 @@ def test_bad_drives_free_nothing_and_a_repetition_finishes(
     def corrupt(path: Path, data: bytes) -> None:
         write_file(path, data[:-1] if blue in path.parents else data)
 
-    async def scenario() -> None:
-        year = await teach_and_finish(classroom, tmp_path)
-        with pytest.raises(InvalidInputError, match="Only an administrator"):
-            await write_copies(classroom.instructor, year.id, tmp_path)
-        for folders, message in (
-            ([stick], "two different"),
-            (two_drives(stick), "two different"),
-            ([stick, red], "own disk"),
+    year = await teach_and_finish(classroom, tmp_path)
+    with pytest.raises(InvalidInputError, match="Only an administrator"):
+        await write_copies(classroom.instructor, year.id, tmp_path)
+    for folders, message in (
+        ([stick], "two different"),
+        (two_drives(stick), "two different"),
+        ([stick, red], "own disk"),
+    ):
+        with pytest.raises(InvalidFileError, match=message):
+            await write_year_archive(admin, year.id, folders, ignore_progress)
+    (stick / "BLUE").rmdir()
+    (stick / "BLUE").symlink_to(stick / "RED")
+    with pytest.raises(InvalidFileError, match="two different"):
+        await write_copies(admin, year.id, stick)
+    for fault, message in ((fill, "full"), (unplug, "removed"), (corrupt, "faulty")):
+        with (
+            patch.object(destination, "_write_file", fault),
+            pytest.raises(InvalidFileError, match=f"{message}.*BLUE"),
         ):
-            with pytest.raises(InvalidFileError, match=message):
-                await write_year_archive(admin, year.id, folders, ignore_progress)
-        (stick / "BLUE").rmdir()
-        (stick / "BLUE").symlink_to(stick / "RED")
-        with pytest.raises(InvalidFileError, match="two different"):
-            await write_copies(admin, year.id, stick)
-        for fault, message in ((fill, "full"), (unplug, "removed"), (corrupt, "faulty")):
-            with (
-                patch.object(destination, "_write_file", fault),
-                pytest.raises(InvalidFileError, match=f"{message}.*BLUE"),
-            ):
-                await archive_year(admin, year.id, tmp_path)
-        assert (await load_year_space(admin))[0].freed_bytes == 0
+            await archive_year(admin, year.id, tmp_path)
+    assert (await load_year_space(admin))[0].freed_bytes == 0
 
-        copies = await write_copies(admin, year.id, tmp_path)
-        await admin.send(CourseArchive(classroom.course, False), label="")
-        assert await free_year_files(admin, copies) == 0
-        await submit_file(classroom.students[1], classroom.assignment, tmp_path / "work.sb3")
-        await admin.send(CourseArchive(classroom.course, True), label="")
-        assert await free_year_files(admin, copies) == 2
-        assert (await back_up(admin, tmp_path)).contents.files == 3
-        assert await read_work(classroom, year.versions[0]) == WORK
-        await pass_wait(admin)
-        assert (await load_year_space(admin))[0].stored_bytes == len(WORK)
+    copies = await write_copies(admin, year.id, tmp_path)
+    await admin.send(CourseArchive(classroom.course, False), label="")
+    assert await free_year_files(admin, copies) == 0
+    await submit_file(classroom.students[1], classroom.assignment, tmp_path / "work.sb3")
+    await admin.send(CourseArchive(classroom.course, True), label="")
+    assert await free_year_files(admin, copies) == 2
+    assert (await back_up(admin, tmp_path)).contents.files == 3
+    assert await read_work(classroom, year.versions[0]) == WORK
+    await pass_wait(admin)
+    assert (await load_year_space(admin))[0].stored_bytes == len(WORK)
 
-        assert len((await archive_year(admin, year.id, tmp_path)).files) == 1
-        wait_until_freed(classroom.school.nodes[0])
-        with pytest.raises(InvalidFileError, match="was not found"):
-            await attach_year(admin, year.id, tmp_path / "other drives")
-        max(red.glob("*/parts/*/*"), key=lambda path: path.stat().st_size).write_bytes(b"damaged")
-        assert list((await write_copies(admin, year.id, tmp_path)).lacking) == [red]
-        damaged = await attach_year(admin, year.id, tmp_path)
-        assert damaged.files
-        assert damaged.lacking
-        assert not (await attach_year(admin, year.id, tmp_path, drive=1)).lacking
-        for version in year.versions:
-            assert await read_work(classroom, version) == WORK
-
-    asyncio.run(scenario())
+    assert len((await archive_year(admin, year.id, tmp_path)).files) == 1
+    wait_until_freed(classroom.school.nodes[0])
+    with pytest.raises(InvalidFileError, match="was not found"):
+        await attach_year(admin, year.id, tmp_path / "other drives")
+    max(red.glob("*/parts/*/*"), key=lambda path: path.stat().st_size).write_bytes(b"damaged")
+    assert list((await write_copies(admin, year.id, tmp_path)).lacking) == [red]
+    damaged = await attach_year(admin, year.id, tmp_path)
+    assert damaged.files
+    assert damaged.lacking
+    assert not (await attach_year(admin, year.id, tmp_path, drive=1)).lacking
+    for version in year.versions:
+        assert await read_work(classroom, version) == WORK
 
 
 def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_files(
@@ -222,24 +218,22 @@ def test_a_script_archives_and_attaches_and_a_data_export_names_the_archive(
 
 
 @pytest.mark.slow
-def test_a_missing_file_is_not_freed_and_an_archive_can_supply_it(
+@async_test
+async def test_a_missing_file_is_not_freed_and_an_archive_can_supply_it(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        year = await teach_and_finish(classroom, tmp_path)
-        version = year.versions[0]
-        await archive_year(admin, year.id, tmp_path)
-        wait_until_freed(classroom.school.nodes[0])
-        # The file is now deleted but not listed, as after a disaster recovery that lost its command.
-        await admin.send(YearFilesAttach(year.id, (file_fingerprint(version.manifest),)), label="")
-        copies = await archive_year(admin, year.id, tmp_path / "new drives")
-        assert not copies.files
-        assert copies.unavailable == 1
-        await attach_year(admin, year.id, tmp_path)
-        assert await read_work(classroom, version) == WORK
-
-    asyncio.run(scenario())
+    admin = classroom.admin
+    year = await teach_and_finish(classroom, tmp_path)
+    version = year.versions[0]
+    await archive_year(admin, year.id, tmp_path)
+    wait_until_freed(classroom.school.nodes[0])
+    # The file is now deleted but not listed, as after a disaster recovery that lost its command.
+    await admin.send(YearFilesAttach(year.id, (file_fingerprint(version.manifest),)), label="")
+    copies = await archive_year(admin, year.id, tmp_path / "new drives")
+    assert not copies.files
+    assert copies.unavailable == 1
+    await attach_year(admin, year.id, tmp_path)
+    assert await read_work(classroom, version) == WORK
 
 
 @pytest.mark.slow

@@ -76,56 +76,50 @@ def test_only_students_who_still_have_to_submit_are_preselected(classroom: Class
     asyncio.run(run())
 
 
-def test_interrupted_send_reaches_each_student_once_and_nobody_else(classroom: Classroom) -> None:
+@async_test
+async def test_interrupted_send_reaches_each_student_once_and_nobody_else(classroom: Classroom) -> None:
     def crash(_done: int) -> None:
         raise ConnectionError
 
-    async def run() -> None:
-        with pytest.raises(ConnectionError):
-            await sending.message_students(
-                classroom.instructor,
-                course=classroom.course,
-                students=numbers(classroom),
-                text=TEXT,
-                on_progress=crash,
-            )
-        restarted = await sign_in(classroom.school, classroom.instructor.person.username)
-        assert await send(classroom, restarted) == SendReport(sent=1, pending=0, repeated=1, rejected=())
-        assert await send(classroom, restarted) == SendReport(sent=0, pending=0, repeated=2, rejected=())
-        first, second = classroom.students
-        assert [await texts(first), await texts(second)] == [[TEXT], [TEXT]]
+    with pytest.raises(ConnectionError):
+        await sending.message_students(
+            classroom.instructor,
+            course=classroom.course,
+            students=numbers(classroom),
+            text=TEXT,
+            on_progress=crash,
+        )
+    restarted = await sign_in(classroom.school, classroom.instructor.person.username)
+    assert await send(classroom, restarted) == SendReport(sent=1, pending=0, repeated=1, rejected=())
+    assert await send(classroom, restarted) == SendReport(sent=0, pending=0, repeated=2, rejected=())
+    first, second = classroom.students
+    assert [await texts(first), await texts(second)] == [[TEXT], [TEXT]]
 
-        (own,) = await threads.list_own_threads(first)
-        (item,) = (item for item in await load_inbox(first) if item.kind is InboxKind.MESSAGE)
-        assert (item.number, item.title) == (own.question, f"{restarted.person.name} sent you a message")
-        (row,) = await second.query(get_thread, own.question)  # as a modified app could
-        with pytest.raises(CannotDecryptError):
-            second.decryptor.decrypt_as_student(row, QuestionContent)
-
-    asyncio.run(run())
+    (own,) = await threads.list_own_threads(first)
+    (item,) = (item for item in await load_inbox(first) if item.kind is InboxKind.MESSAGE)
+    assert (item.number, item.title) == (own.question, f"{restarted.person.name} sent you a message")
+    (row,) = await second.query(get_thread, own.question)  # as a modified app could
+    with pytest.raises(CannotDecryptError):
+        second.decryptor.decrypt_as_student(row, QuestionContent)
 
 
-def test_the_senders_computer_keeps_no_text_that_an_erasure_would_miss(classroom: Classroom) -> None:
-    async def run() -> None:
-        await send(classroom)
-        saved = await classroom.instructor.local_autosaves.load_all("", sending._LastMessage)
-        assert saved
-        assert TEXT not in repr(saved)
-
-    asyncio.run(run())
+@async_test
+async def test_the_senders_computer_keeps_no_text_that_an_erasure_would_miss(classroom: Classroom) -> None:
+    await send(classroom)
+    saved = await classroom.instructor.local_autosaves.load_all("", sending._LastMessage)
+    assert saved
+    assert TEXT not in repr(saved)
 
 
-def test_retry_after_a_rejection_reaches_only_that_student(classroom: Classroom) -> None:
-    async def run() -> None:
-        left = classroom.students[1].person
-        await course.unenrol(classroom.instructor, course=classroom.course, student=left.number)
-        report = await send(classroom)
-        assert (report.sent, [name for name, _reason in report.rejected]) == (1, [left.name])
-        await course.enrol(classroom.instructor, course=classroom.course, students=(left.number,))
-        assert await send(classroom) == SendReport(sent=1, pending=0, repeated=1, rejected=())
-        assert [await texts(student) for student in classroom.students] == [[TEXT], [TEXT]]
-
-    asyncio.run(run())
+@async_test
+async def test_retry_after_a_rejection_reaches_only_that_student(classroom: Classroom) -> None:
+    left = classroom.students[1].person
+    await course.unenrol(classroom.instructor, course=classroom.course, student=left.number)
+    report = await send(classroom)
+    assert (report.sent, [name for name, _reason in report.rejected]) == (1, [left.name])
+    await course.enrol(classroom.instructor, course=classroom.course, students=(left.number,))
+    assert await send(classroom) == SendReport(sent=1, pending=0, repeated=1, rejected=())
+    assert [await texts(student) for student in classroom.students] == [[TEXT], [TEXT]]
 
 
 def test_message_written_without_a_quorum_is_delivered_once(lab: Classroom) -> None:
@@ -146,39 +140,35 @@ def test_message_written_without_a_quorum_is_delivered_once(lab: Classroom) -> N
     asyncio.run(run())
 
 
-def test_message_survives_a_change_of_staff_and_a_reset_until_the_student_is_erased(
+@async_test
+async def test_message_survives_a_change_of_staff_and_a_reset_until_the_student_is_erased(
     classroom: Classroom,
 ) -> None:
     admin = classroom.admin
     number = numbers(classroom)[0]
 
-    async def run() -> None:
-        await send(classroom)
-        colleague = await add_colleague(classroom)
-        await staff.set_staff(colleague, course=classroom.course, people=(colleague.person.number,))
-        sender = await erasure.find_personal_content(admin, person=classroom.instructor.person.number)
-        await erasure.erase(
-            admin, entries=sender.own, reason="Left", person=classroom.instructor.person.number
-        )
-        (thread,) = await threads.list_threads_with(colleague, student=number)
-        assert thread.text == TEXT
+    await send(classroom)
+    colleague = await add_colleague(classroom)
+    await staff.set_staff(colleague, course=classroom.course, people=(colleague.person.number,))
+    sender = await erasure.find_personal_content(admin, person=classroom.instructor.person.number)
+    await erasure.erase(admin, entries=sender.own, reason="Left", person=classroom.instructor.person.number)
+    (thread,) = await threads.list_threads_with(colleague, student=number)
+    assert thread.text == TEXT
 
-        account = next(row for row in await people.list_accounts(colleague) if row.person == number)
-        invitation = await people.reinvite(colleague, person=account)
-        student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        assert threads.unread_items(await threads.load_thread(student, question=thread.question)) == []
-        await Rewrapper(colleague).run()
-        assert await eventually(lambda: texts(student)) == [TEXT]
-        assert threads.unread_items(await threads.load_thread(student, question=thread.question))
+    account = next(row for row in await people.list_accounts(colleague) if row.person == number)
+    invitation = await people.reinvite(colleague, person=account)
+    student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    assert threads.unread_items(await threads.load_thread(student, question=thread.question)) == []
+    await Rewrapper(colleague).run()
+    assert await eventually(lambda: texts(student)) == [TEXT]
+    assert threads.unread_items(await threads.load_thread(student, question=thread.question))
 
-        content = await erasure.find_personal_content(admin, person=number)
-        assert content.summary == ("1 private message",)
-        await erasure.erase(admin, entries=content.own, reason="Requested", person=number)
-        erased = await threads.load_thread(student, question=thread.question)
-        assert (erased.posts[0].text, threads.unread_items(erased)) == ("", [thread.question])
-        assert await texts(classroom.students[1]) == [TEXT]
-
-    asyncio.run(run())
+    content = await erasure.find_personal_content(admin, person=number)
+    assert content.summary == ("1 private message",)
+    await erasure.erase(admin, entries=content.own, reason="Requested", person=number)
+    erased = await threads.load_thread(student, question=thread.question)
+    assert (erased.posts[0].text, threads.unread_items(erased)) == ("", [thread.question])
+    assert await texts(classroom.students[1]) == [TEXT]
 
 
 @async_test

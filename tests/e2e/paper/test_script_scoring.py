@@ -36,6 +36,7 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.paper.quiz_scripts import decide, give_points, publish_on_paper, scan_script, store_script
 from tests.support.people.staff import add_assistant, save_group
 from tests.support.polling import eventually
@@ -105,171 +106,151 @@ async def reviewed(student: Session, quiz: QuizRow) -> list[tuple[int | None, An
 REVIEWED = [(200, AnswerState.DECIDED), (150, AnswerState.HANDWRITTEN)]
 
 
-def test_a_grade_has_no_total_until_people_have_decided(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        student = classroom.students[0]
-        row = await test.row(test.mia)
-        await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
-        await scan_script(test.staff, test.quiz, test.mia, RIGHT, unclear=[CHOICE])
-        await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
-        assert await test.draft(test.mia) is None
-        await give_points(test.scorer, test.mia, "essay", 150)
-        assert await test.draft(test.mia) is None
-        await decide(test.scorer, test.mia, CHOICE, "Mercury")
+@async_test
+async def test_a_grade_has_no_total_until_people_have_decided(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    student = classroom.students[0]
+    row = await test.row(test.mia)
+    await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
+    await scan_script(test.staff, test.quiz, test.mia, RIGHT, unclear=[CHOICE])
+    await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
+    assert await test.draft(test.mia) is None
+    await give_points(test.scorer, test.mia, "essay", 150)
+    assert await test.draft(test.mia) is None
+    await decide(test.scorer, test.mia, CHOICE, "Mercury")
+    assert await test.draft(test.mia) == 350
+    assert (await test.row(test.yusuf)).saved_grade is None
+    assert not await load_records(student, QuizReview, course=classroom.course)
+    await test.release()
+    assert await reviewed(student, test.quiz) == REVIEWED
+    assert not await load_records(student, ScriptDecision, course=classroom.course)
+
+
+@async_test
+async def test_a_rescan_inherits_nothing_and_leaves_the_released_grade(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    await test.grade_mia()
+    await test.release()
+    await scan_script(test.staff, test.quiz, test.mia, WRONG)
+    test.restart()
+    row = await test.row(test.mia)
+    assert [grade and grade.points for grade in (row.saved_grade, row.released_grade)] == [None, 350]
+    results = await test.scorer.load()
+    attempt = results.all_counted()[test.mia]
+    assert [scored.points for scored in attempt.responses] == [None, None]
+    earlier = results.earlier_mark(attempt.source, attempt.responses[1].response)
+    assert earlier == ResponseMark(150, "Why?")
+    assert await reviewed(classroom.students[0], test.quiz) == REVIEWED
+    await decide(test.scorer, test.mia, CHOICE, "Mercury")
+    await give_points(test.scorer, test.mia, "essay", 150, "Why?")
+    assert (await test.row(test.mia)).has_unreleased_changes  # although the total is the same
+
+
+@async_test
+async def test_a_script_that_moves_takes_its_score_and_results_away(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    script = await test.grade_mia()
+    await store_script(test.staff, test.quiz, test.mia, Script(is_absent=True))
+    await store_script(test.staff, test.quiz, test.yusuf, script)
+    assert await test.draft(test.yusuf) is None
+    assert await test.draft(test.mia) is None
+    row = await test.row(test.mia)
+    await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
+    assert await test.draft(test.mia) == 0
+    await test.release()
+    with pytest.raises(InvalidInputError, match="not available"):
+        await load_own_review(classroom.students[0], test.quiz)
+
+
+@async_test
+async def test_a_script_with_other_questions_is_reported(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    script = await scan_script(test.staff, test.quiz, test.mia, RIGHT)
+    await store_script(test.staff, test.quiz, test.mia, replace(script, questions=b"earlier"))
+    results = await test.scorer.load()
+    assert results.scripts.unscored == {test.mia: UnscoredReason.OTHER_QUESTIONS}
+    assert not results.all_counted()
+
+
+@async_test
+async def test_a_release_warns_of_the_answers_until_everyone_has_sat_the_test(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    assignment = test.quiz.assignment
+    await test.grade_mia()
+    await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
+    assert (await preview_release(test.staff, assignment=assignment)).shows_answers_early
+    await scan_script(test.staff, test.quiz, test.yusuf, RIGHT)
+    assert not (await preview_release(test.staff, assignment=assignment)).shows_answers_early
+
+
+@async_test
+async def test_an_update_keeps_the_saved_score_of_a_script(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    await test.grade_mia()
+    test.restart()
+    with patch.object(SingleChoice, "evaluate", return_value=Evaluation(Fraction(0))):
         assert await test.draft(test.mia) == 350
-        assert (await test.row(test.yusuf)).saved_grade is None
-        assert not await load_records(student, QuizReview, course=classroom.course)
-        await test.release()
-        assert await reviewed(student, test.quiz) == REVIEWED
-        assert not await load_records(student, ScriptDecision, course=classroom.course)
-
-    asyncio.run(run())
+        await test.scorer.accept_new_scores(await test.scorer.load())
+        assert await test.draft(test.mia) == 150
 
 
-def test_a_rescan_inherits_nothing_and_leaves_the_released_grade(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        await test.grade_mia()
-        await test.release()
-        await scan_script(test.staff, test.quiz, test.mia, WRONG)
-        test.restart()
-        row = await test.row(test.mia)
-        assert [grade and grade.points for grade in (row.saved_grade, row.released_grade)] == [None, 350]
-        results = await test.scorer.load()
-        attempt = results.all_counted()[test.mia]
-        assert [scored.points for scored in attempt.responses] == [None, None]
-        earlier = results.earlier_mark(attempt.source, attempt.responses[1].response)
-        assert earlier == ResponseMark(150, "Why?")
-        assert await reviewed(classroom.students[0], test.quiz) == REVIEWED
-        await decide(test.scorer, test.mia, CHOICE, "Mercury")
-        await give_points(test.scorer, test.mia, "essay", 150, "Why?")
-        assert (await test.row(test.mia)).has_unreleased_changes  # although the total is the same
+@async_test
+async def test_an_assistant_decides_for_their_group_beside_a_colleague(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    tom = await add_assistant(classroom)
+    await save_group(classroom, staff, classroom.students[:1], [tom])
+    quiz = await publish_on_paper(staff, classroom.course, sample_quiz(CHOICE, "true_false"))
+    mia, yusuf = (student.person.number for student in classroom.students[:2])
+    for student in (mia, yusuf):
+        await scan_script(staff, quiz, student, {}, unclear=[CHOICE, "true_false"])
+    own = QuizScorer(staff, quiz.assignment)
+    assistants = QuizScorer(tom, quiz.assignment)
+    assert list((await assistants.load()).students) == [mia]
+    await asyncio.gather(decide(own, mia, CHOICE, "Mercury"), decide(assistants, mia, "true_false", "False"))
 
-    asyncio.run(run())
+    async def total() -> int | None:
+        return (await own.load()).all_counted()[mia].total
 
-
-def test_a_script_that_moves_takes_its_score_and_results_away(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        script = await test.grade_mia()
-        await store_script(test.staff, test.quiz, test.mia, Script(is_absent=True))
-        await store_script(test.staff, test.quiz, test.yusuf, script)
-        assert await test.draft(test.yusuf) is None
-        assert await test.draft(test.mia) is None
-        row = await test.row(test.mia)
-        await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
-        assert await test.draft(test.mia) == 0
-        await test.release()
-        with pytest.raises(InvalidInputError, match="not available"):
-            await load_own_review(classroom.students[0], test.quiz)
-
-    asyncio.run(run())
+    assert await eventually(total) == 400
+    (bubbles,) = next(iter((await own.load()).scripts.sources[yusuf].answers.values())).bubbles
+    record = ScriptDecision(bubbles.decide([]))
+    with pytest.raises(CommandRejectedError):
+        await save_record(tom, record, course=quiz.course, assignment=quiz.assignment, student=yusuf)
 
 
-def test_a_script_with_other_questions_is_reported(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        script = await scan_script(test.staff, test.quiz, test.mia, RIGHT)
-        await store_script(test.staff, test.quiz, test.mia, replace(script, questions=b"earlier"))
-        results = await test.scorer.load()
-        assert results.scripts.unscored == {test.mia: UnscoredReason.OTHER_QUESTIONS}
-        assert not results.all_counted()
-
-    asyncio.run(run())
-
-
-def test_a_release_warns_of_the_answers_until_everyone_has_sat_the_test(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        assignment = test.quiz.assignment
-        await test.grade_mia()
-        await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
-        assert (await preview_release(test.staff, assignment=assignment)).shows_answers_early
-        await scan_script(test.staff, test.quiz, test.yusuf, RIGHT)
-        assert not (await preview_release(test.staff, assignment=assignment)).shows_answers_early
-
-    asyncio.run(run())
-
-
-def test_an_update_keeps_the_saved_score_of_a_script(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        await test.grade_mia()
-        test.restart()
-        with patch.object(SingleChoice, "evaluate", return_value=Evaluation(Fraction(0))):
-            assert await test.draft(test.mia) == 350
-            await test.scorer.accept_new_scores(await test.scorer.load())
-            assert await test.draft(test.mia) == 150
-
-    asyncio.run(run())
-
-
-def test_an_assistant_decides_for_their_group_beside_a_colleague(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff = classroom.instructor
-        tom = await add_assistant(classroom)
-        await save_group(classroom, staff, classroom.students[:1], [tom])
-        quiz = await publish_on_paper(staff, classroom.course, sample_quiz(CHOICE, "true_false"))
-        mia, yusuf = (student.person.number for student in classroom.students[:2])
-        for student in (mia, yusuf):
-            await scan_script(staff, quiz, student, {}, unclear=[CHOICE, "true_false"])
-        own = QuizScorer(staff, quiz.assignment)
-        assistants = QuizScorer(tom, quiz.assignment)
-        assert list((await assistants.load()).students) == [mia]
-        await asyncio.gather(
-            decide(own, mia, CHOICE, "Mercury"), decide(assistants, mia, "true_false", "False")
-        )
-
-        async def total() -> int | None:
-            return (await own.load()).all_counted()[mia].total
-
-        assert await eventually(total) == 400
-        (bubbles,) = next(iter((await own.load()).scripts.sources[yusuf].answers.values())).bubbles
-        record = ScriptDecision(bubbles.decide([]))
-        with pytest.raises(CommandRejectedError):
-            await save_record(tom, record, course=quiz.course, assignment=quiz.assignment, student=yusuf)
-
-    asyncio.run(run())
-
-
-def test_decisions_follow_a_key_reset_and_stay_erased(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        admin = classroom.admin
-        await test.grade_mia()
-        await test.release()
-        (account,) = [row for row in await admin.query(list_accounts) if row.person == test.mia]
-        invitation = await people.reinvite(admin, person=account)
-        student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        await Rewrapper(test.staff).run()
-        assert await reviewed(student, test.quiz) == REVIEWED
-        assert await test.draft(test.mia) == 350
-        content = await erasure.find_personal_content(admin, person=test.mia)
-        await erasure.erase(admin, entries=content.own, reason="Asked", person=test.mia)
-        assert await test.scorer.score()
-        assert not await load_records(test.staff, ScriptDecision, course=classroom.course)
-        assert not await load_records(test.staff, QuizReview, course=classroom.course)
-
-    asyncio.run(run())
+@async_test
+async def test_decisions_follow_a_key_reset_and_stay_erased(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    admin = classroom.admin
+    await test.grade_mia()
+    await test.release()
+    (account,) = [row for row in await admin.query(list_accounts) if row.person == test.mia]
+    invitation = await people.reinvite(admin, person=account)
+    student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    await Rewrapper(test.staff).run()
+    assert await reviewed(student, test.quiz) == REVIEWED
+    assert await test.draft(test.mia) == 350
+    content = await erasure.find_personal_content(admin, person=test.mia)
+    await erasure.erase(admin, entries=content.own, reason="Asked", person=test.mia)
+    assert await test.scorer.score()
+    assert not await load_records(test.staff, ScriptDecision, course=classroom.course)
+    assert not await load_records(test.staff, QuizReview, course=classroom.course)
 
 
 @pytest.mark.slow
-def test_decisions_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
-    async def run() -> None:
-        test = await set_quiz(classroom)
-        school = classroom.school
-        await scan_script(test.staff, test.quiz, test.mia, WRONG, unclear=[CHOICE])
-        async with abandoned_history(classroom):
-            await decide(test.scorer, test.mia, CHOICE, "Mercury")
-            await eventually(lambda: load_records(test.staff, ScriptDecision, course=classroom.course))
-        staff = await session_at(school, school.nodes[0], test.staff.person.username)
-        await eventually(lambda: lost_changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
-        results = await QuizScorer(staff, test.quiz.assignment).load()
-        assert results.all_counted()[test.mia].responses[0].points == 200
-
-    asyncio.run(run())
+@async_test
+async def test_decisions_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+    test = await set_quiz(classroom)
+    school = classroom.school
+    await scan_script(test.staff, test.quiz, test.mia, WRONG, unclear=[CHOICE])
+    async with abandoned_history(classroom):
+        await decide(test.scorer, test.mia, CHOICE, "Mercury")
+        await eventually(lambda: load_records(test.staff, ScriptDecision, course=classroom.course))
+    staff = await session_at(school, school.nodes[0], test.staff.person.username)
+    await eventually(lambda: lost_changes.count_lost_changes(staff))
+    assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
+    results = await QuizScorer(staff, test.quiz.assignment).load()
+    assert results.all_counted()[test.mia].responses[0].points == 200
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
@@ -35,67 +36,63 @@ async def grade(classroom: Classroom, assignment: int, points: int, *, version: 
         await release_grades(classroom.instructor, preview=preview)
 
 
-def test_student_with_new_keys_can_submit_and_read_new_grades(lab: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        assignment, file = await new_assignment(lab), pdfs.sample(tmp_path)
-        before = lab.students[0]
-        await submit_file(before, assignment, file)
-        await grade(lab, assignment, 700, version=1)
+@async_test
+async def test_student_with_new_keys_can_submit_and_read_new_grades(lab: Classroom, tmp_path: Path) -> None:
+    assignment, file = await new_assignment(lab), pdfs.sample(tmp_path)
+    before = lab.students[0]
+    await submit_file(before, assignment, file)
+    await grade(lab, assignment, 700, version=1)
 
-        (row,) = [row for row in await people.list_accounts(lab.admin) if row.person == before.person.number]
-        invitation = await people.reinvite(lab.admin, person=row)
-        student = await lab.school.first_sign_in(lab.school.nodes[-1], invitation)
+    (row,) = [row for row in await people.list_accounts(lab.admin) if row.person == before.person.number]
+    invitation = await people.reinvite(lab.admin, person=row)
+    student = await lab.school.first_sign_in(lab.school.nodes[-1], invitation)
 
-        async def shown() -> bool:
-            page = await load_assignment_details(student, assignment=assignment)
-            return page.grade is not None
-
-        await eventually(shown)
+    async def shown() -> bool:
         page = await load_assignment_details(student, assignment=assignment)
-        assert page.grade is not None
-        assert page.grade.content.points is None
-        assert "passphrase was reset" in page.grade.content.feedback
-        lines = {line.assignment: line for line in await load_own_grades(student)}
-        assert lines[assignment].content.points is None
-        (entry,) = await load_grade_history(student, assignment=assignment, student=student.person.number)
-        assert entry.value.points is None
-        with pytest.raises(CannotDecryptError, match="passphrase was reset"):
-            await submit.open_own_submission(student, version=page.versions[0])
+        return page.grade is not None
 
-        await submit_file(student, assignment, pdfs.unique(tmp_path, "second.pdf", 2))
-        await grade(lab, assignment, 900, version=2)
+    await eventually(shown)
+    page = await load_assignment_details(student, assignment=assignment)
+    assert page.grade is not None
+    assert page.grade.content.points is None
+    assert "passphrase was reset" in page.grade.content.feedback
+    lines = {line.assignment: line for line in await load_own_grades(student)}
+    assert lines[assignment].content.points is None
+    (entry,) = await load_grade_history(student, assignment=assignment, student=student.person.number)
+    assert entry.value.points is None
+    with pytest.raises(CannotDecryptError, match="passphrase was reset"):
+        await submit.open_own_submission(student, version=page.versions[0])
 
-        async def readable() -> bool:
-            page = await load_assignment_details(student, assignment=assignment)
-            return page.grade is not None and page.grade.content.points == 900
+    await submit_file(student, assignment, pdfs.unique(tmp_path, "second.pdf", 2))
+    await grade(lab, assignment, 900, version=2)
 
-        await eventually(readable)
+    async def readable() -> bool:
+        page = await load_assignment_details(student, assignment=assignment)
+        return page.grade is not None and page.grade.content.points == 900
 
-    asyncio.run(run())
+    await eventually(readable)
 
 
-def test_locked_session_accepts_new_passphrase_but_not_after_sign_out(
+@async_test
+async def test_locked_session_accepts_new_passphrase_but_not_after_sign_out(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        before = classroom.students[0]
-        before.lock()
-        (row,) = [
-            row for row in await people.list_accounts(classroom.admin) if row.person == before.person.number
-        ]
-        invitation = await people.reinvite(classroom.admin, person=row)
-        renewed = await classroom.school.first_sign_in(classroom.school.nodes[-1], invitation)
-        passphrase = classroom.school.people[-1].passphrase
-        await before.unlock(passphrase=passphrase)
-        assert before.person == renewed.person
-        await submit_file(before, await new_assignment(classroom), pdfs.sample(tmp_path))
+    before = classroom.students[0]
+    before.lock()
+    (row,) = [
+        row for row in await people.list_accounts(classroom.admin) if row.person == before.person.number
+    ]
+    invitation = await people.reinvite(classroom.admin, person=row)
+    renewed = await classroom.school.first_sign_in(classroom.school.nodes[-1], invitation)
+    passphrase = classroom.school.people[-1].passphrase
+    await before.unlock(passphrase=passphrase)
+    assert before.person == renewed.person
+    await submit_file(before, await new_assignment(classroom), pdfs.sample(tmp_path))
 
-        before.lock()
-        unlocking = asyncio.create_task(before.unlock(passphrase=passphrase))
-        await asyncio.sleep(0)
-        before.sign_out()
-        with pytest.raises(SignedOutError):
-            await unlocking
-        assert before.locked
-
-    asyncio.run(run())
+    before.lock()
+    unlocking = asyncio.create_task(before.unlock(passphrase=passphrase))
+    await asyncio.sleep(0)
+    before.sign_out()
+    with pytest.raises(SignedOutError):
+        await unlocking
+    assert before.locked

@@ -23,6 +23,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.grading.rewrap import StaleItemRow, list_stale_items
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, new_assignment, read_single_file, submit_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.people.staff import add_colleague
 from tests.support.polling import eventually
 
@@ -38,101 +39,99 @@ async def grade(session: Session, assignment: int, points: int, *, release: bool
         await release_grades(session, preview=preview)
 
 
-def test_reinvited_student_regains_earlier_items_after_rewrap(
+@async_test
+async def test_reinvited_student_regains_earlier_items_after_rewrap(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limits, "MAX_REWRAPS_PER_COMMAND", 4)  # Split the five items into two batches.
 
-    async def run() -> None:
-        async with temporary_classroom(tmp_path, ("A", "B", "C")) as classroom:
-            before, machine = classroom.students[0], classroom.school.nodes[0]
-            released, drafted, file = (
-                classroom.assignment,
-                await new_assignment(classroom),
-                pdfs.sample(tmp_path),
+    async with temporary_classroom(tmp_path, ("A", "B", "C")) as classroom:
+        before, machine = classroom.students[0], classroom.school.nodes[0]
+        released, drafted, file = (
+            classroom.assignment,
+            await new_assignment(classroom),
+            pdfs.sample(tmp_path),
+        )
+        await submit_file(before, released, file)
+        await submit_file(before, drafted, file)
+        question = await threads.ask_instructor(before, course=classroom.course, text="Why does it end?")
+        await extensions.grant_extension(
+            classroom.instructor,
+            assignment=drafted,
+            students=[before.person.number],
+            due_ms=(await course.load_course_details(classroom.instructor, course=classroom.course))
+            .assignments[0]
+            .content.due
+            + 30 * DAY_MS,
+            reason="A broken wrist",
+        )
+
+        async def arrived() -> bool:
+            return bool(await threads.list_course_threads(classroom.instructor, course=classroom.course))
+
+        await eventually(arrived)
+        await threads.post_reply(classroom.instructor, question=question.record_id, text="It halves.")
+        await grade(classroom.instructor, released, 1500, release=True)
+        await grade(classroom.instructor, drafted, 900, release=False)
+        colleague = await add_colleague(classroom)
+
+        old = classroom.passphrase(before.person.username)
+        row = next(
+            item for item in await people.list_accounts(colleague) if item.person == before.person.number
+        )
+        invitation = await people.reinvite(colleague, person=row)
+        student = await classroom.school.first_sign_in(machine, invitation)
+        with pytest.raises(SignInError):
+            await sign_in(
+                machine.link,
+                username=student.person.username,
+                passphrase=old,
+                user_data=machine.user_data,
             )
-            await submit_file(before, released, file)
-            await submit_file(before, drafted, file)
-            question = await threads.ask_instructor(before, course=classroom.course, text="Why does it end?")
-            await extensions.grant_extension(
-                classroom.instructor,
-                assignment=drafted,
-                students=[before.person.number],
-                due_ms=(await course.load_course_details(classroom.instructor, course=classroom.course))
-                .assignments[0]
-                .content.due
-                + 30 * DAY_MS,
-                reason="A broken wrist",
-            )
+        await submit_file(student, await new_assignment(classroom), pdfs.unique(tmp_path, "new.pdf", 2))
 
-            async def arrived() -> bool:
-                return bool(await threads.list_course_threads(classroom.instructor, course=classroom.course))
+        (pending,) = await list_pending_rewraps(student)
+        assert (pending.course, pending.title) == (classroom.course, "Testing")
+        assert set(pending.staff) == {classroom.instructor.person.name, colleague.person.name}
+        assert pending.items == 5  # two versions, a grade, a question, a reply
+        assert (await dashboard.load_student_overview(student)).pending_rewraps == [pending]
+        version = (await load_assignment_details(student, assignment=released)).versions[0]
+        with pytest.raises(CannotDecryptError):
+            await submit.open_own_submission(student, version=version)
 
-            await eventually(arrived)
-            await threads.post_reply(classroom.instructor, question=question.record_id, text="It halves.")
-            await grade(classroom.instructor, released, 1500, release=True)
-            await grade(classroom.instructor, drafted, 900, release=False)
-            colleague = await add_colleague(classroom)
+        async def stale() -> list[StaleItemRow]:
+            return await colleague.query(list_stale_items, classroom.course, student.person.number)
 
-            old = classroom.passphrase(before.person.username)
-            row = next(
-                item for item in await people.list_accounts(colleague) if item.person == before.person.number
-            )
-            invitation = await people.reinvite(colleague, person=row)
-            student = await classroom.school.first_sign_in(machine, invitation)
-            with pytest.raises(SignInError):
-                await sign_in(
-                    machine.link,
-                    username=student.person.username,
-                    passphrase=old,
-                    user_data=machine.user_data,
-                )
-            await submit_file(student, await new_assignment(classroom), pdfs.unique(tmp_path, "new.pdf", 2))
+        assert len(await eventually(stale)) == 5
+        assert not (await load_assignment_details(student, assignment=drafted)).deadline.extension_text()
+        rewrappers = [Rewrapper(item) for item in (classroom.instructor, colleague, classroom.admin)]
+        await asyncio.gather(*(item.run() for item in rewrappers for _again in range(2)))
 
-            (pending,) = await list_pending_rewraps(student)
-            assert (pending.course, pending.title) == (classroom.course, "Testing")
-            assert set(pending.staff) == {classroom.instructor.person.name, colleague.person.name}
-            assert pending.items == 5  # two versions, a grade, a question, a reply
-            assert (await dashboard.load_student_overview(student)).pending_rewraps == [pending]
-            version = (await load_assignment_details(student, assignment=released)).versions[0]
-            with pytest.raises(CannotDecryptError):
-                await submit.open_own_submission(student, version=version)
+        async def is_rewrapped() -> bool:
+            return not await list_pending_rewraps(student)
 
-            async def stale() -> list[StaleItemRow]:
-                return await colleague.query(list_stale_items, classroom.course, student.person.number)
+        await eventually(is_rewrapped)
+        version = (await load_assignment_details(student, assignment=released)).versions[0]
+        data = await read_single_file(await submit.open_own_submission(student, version=version))
+        assert data == file.read_bytes()
+        points = {line.assignment: line.content.points for line in await load_own_grades(student)}
+        assert points[released] == 1500
+        assert points[drafted] is None, "unreleased grades must stay hidden"
 
-            assert len(await eventually(stale)) == 5
-            assert not (await load_assignment_details(student, assignment=drafted)).deadline.extension_text()
-            rewrappers = [Rewrapper(item) for item in (classroom.instructor, colleague, classroom.admin)]
-            await asyncio.gather(*(item.run() for item in rewrappers for _again in range(2)))
+        async def extended() -> bool:
+            page = await load_assignment_details(student, assignment=drafted)
+            return page.extension_reason == "A broken wrist"
 
-            async def is_rewrapped() -> bool:
-                return not await list_pending_rewraps(student)
+        await eventually(extended)
+        thread = await threads.load_thread(student, question=question.record_id)
+        assert [post.text for post in thread.posts] == ["Why does it end?", "It halves."]
 
-            await eventually(is_rewrapped)
-            version = (await load_assignment_details(student, assignment=released)).versions[0]
-            data = await read_single_file(await submit.open_own_submission(student, version=version))
-            assert data == file.read_bytes()
+        await release_grades(colleague, preview=await preview_release(colleague, assignment=drafted))
+
+        async def is_released() -> bool:
             points = {line.assignment: line.content.points for line in await load_own_grades(student)}
-            assert points[released] == 1500
-            assert points[drafted] is None, "unreleased grades must stay hidden"
+            return points[drafted] == 900
 
-            async def extended() -> bool:
-                page = await load_assignment_details(student, assignment=drafted)
-                return page.extension_reason == "A broken wrist"
-
-            await eventually(extended)
-            thread = await threads.load_thread(student, question=question.record_id)
-            assert [post.text for post in thread.posts] == ["Why does it end?", "It halves."]
-
-            await release_grades(colleague, preview=await preview_release(colleague, assignment=drafted))
-
-            async def is_released() -> bool:
-                points = {line.assignment: line.content.points for line in await load_own_grades(student)}
-                return points[drafted] == 900
-
-            await eventually(is_released)
-            assert not await list_pending_rewraps(student)
-            await rewrappers[0].run()  # nothing is left to do
-
-    asyncio.run(run())
+        await eventually(is_released)
+        assert not await list_pending_rewraps(student)
+        await rewrappers[0].run()  # nothing is left to do

@@ -37,6 +37,7 @@ from lms_desktop.school.records import linked_blob_manifests, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.node.blobs.files import overwrite_object
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.exam_attempts import begin, essay, history_of, texts, wait_for_quorum
 from tests.support.quizzes.exams import open_exam, write_essay
@@ -166,28 +167,26 @@ def test_autosaves_survive_a_recovery_that_lost_their_start(classroom: Classroom
     asyncio.run(run())
 
 
-def test_answers_signed_before_a_key_reset_stay_readable(classroom: Classroom) -> None:
-    async def run() -> None:
-        submitted, student, attempt = await begin(classroom)
-        await student.wait_for_outcome(await attempt.submit(), "")
-        abandoned, student, attempt = await begin(classroom)
-        student.on_access_ended = lambda _reason: None  # A modified app stays signed in.
-        (account,) = [row for row in await classroom.admin.query(list_accounts) if row.username == "mia"]
-        invitation = await people.reinvite(classroom.admin, person=account)
-        student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        write_essay(attempt, "written with the old key")
-        await attempt.tick()
-        assert attempt.error is not None
-        await collect_attempts(classroom.instructor, abandoned, [await history_of(classroom, abandoned)])
-        await Rewrapper(classroom.instructor).run()
-        for quiz in (submitted, abandoned):
-            history = await history_of(classroom, quiz)
-            assert texts(history)[0] == "tilt"
-            (version,) = (version for version in history.versions if not version.save.is_quarantined)
-            assert version.submission is not None
-            assert (await read_submitted_answers(student, version.submission)).answers == version.save.answers
-
-    asyncio.run(run())
+@async_test
+async def test_answers_signed_before_a_key_reset_stay_readable(classroom: Classroom) -> None:
+    submitted, student, attempt = await begin(classroom)
+    await student.wait_for_outcome(await attempt.submit(), "")
+    abandoned, student, attempt = await begin(classroom)
+    student.on_access_ended = lambda _reason: None  # A modified app stays signed in.
+    (account,) = [row for row in await classroom.admin.query(list_accounts) if row.username == "mia"]
+    invitation = await people.reinvite(classroom.admin, person=account)
+    student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    write_essay(attempt, "written with the old key")
+    await attempt.tick()
+    assert attempt.error is not None
+    await collect_attempts(classroom.instructor, abandoned, [await history_of(classroom, abandoned)])
+    await Rewrapper(classroom.instructor).run()
+    for quiz in (submitted, abandoned):
+        history = await history_of(classroom, quiz)
+        assert texts(history)[0] == "tilt"
+        (version,) = (version for version in history.versions if not version.save.is_quarantined)
+        assert version.submission is not None
+        assert (await read_submitted_answers(student, version.submission)).answers == version.save.answers
 
 
 def test_autosave_timers_add_up_to_less_than_two_seconds() -> None:
@@ -195,79 +194,73 @@ def test_autosave_timers_add_up_to_less_than_two_seconds() -> None:
 
 
 @pytest.mark.slow
-def test_typing_survives_a_kill_despite_a_stalled_query_and_upload(
+@async_test
+async def test_typing_survives_a_kill_despite_a_stalled_query_and_upload(
     lab: Classroom, drawing: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def run() -> None:
-        a, _b, c = lab.school.nodes
-        quiz, student, attempt = await begin(lab)
-        stalled = asyncio.Event()
+    a, _b, c = lab.school.nodes
+    quiz, student, attempt = await begin(lab)
+    stalled = asyncio.Event()
 
-        async def stall() -> None:
-            stalled.set()
-            await asyncio.Event().wait()
+    async def stall() -> None:
+        stalled.set()
+        await asyncio.Event().wait()
 
-        async def is_replicated() -> bool:
-            (version,) = (await history_of(lab, quiz)).versions
-            request = GetValues(AttemptAnswers.TOPIC, quiz.assignment, 0)
-            page = await a.link.call(ReadValues((await a.link.hello()).machine or 0, request))
-            return (
-                attempt.is_saved
-                and upload in version.save.answers.responses
-                and version.save.value.raw in dict(page.values)
-            )
+    async def is_replicated() -> bool:
+        (version,) = (await history_of(lab, quiz)).versions
+        request = GetValues(AttemptAnswers.TOPIC, quiz.assignment, 0)
+        page = await a.link.call(ReadValues((await a.link.hello()).machine or 0, request))
+        return (
+            attempt.is_saved
+            and upload in version.save.answers.responses
+            and version.save.value.raw in dict(page.values)
+        )
 
-        file = await upload_response_file(student, quiz, drawing, ())
-        upload = Response(attempt.prompts[-2].item, files=(file,))
-        (blob,) = uploaded_blobs([upload])
-        overwrite_object(c.data / "blobs", blob, b"lost")
-        monkeypatch.setattr(attempt, "refresh", stall)
-        attempt.set_away(True)  # Makes a heartbeat due.
-        autosave = asyncio.create_task(attempt.run())
-        await stalled.wait()
-        attempt.answer(upload)
-        write_essay(attempt, "last words")
-        await eventually(is_replicated)
-        assert attempt.ack is not None
-        assert not attempt.ack.durable
-        autosave.cancel()
-        c.kill()
-        resumed = await resume_attempt(await sign_in(lab.school, "mia", a), quiz.assignment)
-        assert (essay(resumed), resumed.has_unreachable_uploads) == ("last words", True)
-        assert (await resumed.save(10)).durable
-
-    asyncio.run(run())
+    file = await upload_response_file(student, quiz, drawing, ())
+    upload = Response(attempt.prompts[-2].item, files=(file,))
+    (blob,) = uploaded_blobs([upload])
+    overwrite_object(c.data / "blobs", blob, b"lost")
+    monkeypatch.setattr(attempt, "refresh", stall)
+    attempt.set_away(True)  # Makes a heartbeat due.
+    autosave = asyncio.create_task(attempt.run())
+    await stalled.wait()
+    attempt.answer(upload)
+    write_essay(attempt, "last words")
+    await eventually(is_replicated)
+    assert attempt.ack is not None
+    assert not attempt.ack.durable
+    autosave.cancel()
+    c.kill()
+    resumed = await resume_attempt(await sign_in(lab.school, "mia", a), quiz.assignment)
+    assert (essay(resumed), resumed.has_unreachable_uploads) == ("last words", True)
+    assert (await resumed.save(10)).durable
 
 
 @pytest.mark.parametrize("has_checkpoint", [False, True])
-def test_opening_an_attempt_without_its_autosave_does_not_displace_it(
+@async_test
+async def test_opening_an_attempt_without_its_autosave_does_not_displace_it(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, has_checkpoint: bool
 ) -> None:
-    async def run() -> None:
-        quiz, student, attempt = await begin(classroom, "")
-        if has_checkpoint:
-            await attempt.checkpoint()
-            await drain_outbox(student)
-        write_essay(attempt, "tilt")
-        await attempt.save()
-        with monkeypatch.context() as unreachable:
-            unreachable.setattr(autosaves, "read_values", AsyncMock(side_effect=lambda *_args, **_kwargs: []))
-            await (await resume_attempt(student, quiz.assignment)).save()
-        assert texts(await history_of(classroom, quiz))[0] == "tilt"
-        assert essay(await resume_attempt(student, quiz.assignment)) == "tilt"
-
-    asyncio.run(run())
+    quiz, student, attempt = await begin(classroom, "")
+    if has_checkpoint:
+        await attempt.checkpoint()
+        await drain_outbox(student)
+    write_essay(attempt, "tilt")
+    await attempt.save()
+    with monkeypatch.context() as unreachable:
+        unreachable.setattr(autosaves, "read_values", AsyncMock(side_effect=lambda *_args, **_kwargs: []))
+        await (await resume_attempt(student, quiz.assignment)).save()
+    assert texts(await history_of(classroom, quiz))[0] == "tilt"
+    assert essay(await resume_attempt(student, quiz.assignment)) == "tilt"
 
 
-def test_a_jump_of_the_leaders_clock_does_not_end_attempts(classroom: Classroom) -> None:
-    async def run() -> None:
-        quiz, student, attempt = await begin(classroom)
-        before_jump = attempt.row.started - HOUR
-        clock = AttemptClock(before_jump, lambda: 0.0)
-        await clock.sync(student)
-        assert clock.now_ms() == before_jump
-        (live,) = await proctoring.load_live_attempts(classroom.instructor, quiz)
-        assert not dataclasses.replace(live, now=live.now + HOUR).is_overdue
-        assert dataclasses.replace(live, now=live.now + HOUR, silent_ms=HOUR).is_overdue
-
-    asyncio.run(run())
+@async_test
+async def test_a_jump_of_the_leaders_clock_does_not_end_attempts(classroom: Classroom) -> None:
+    quiz, student, attempt = await begin(classroom)
+    before_jump = attempt.row.started - HOUR
+    clock = AttemptClock(before_jump, lambda: 0.0)
+    await clock.sync(student)
+    assert clock.now_ms() == before_jump
+    (live,) = await proctoring.load_live_attempts(classroom.instructor, quiz)
+    assert not dataclasses.replace(live, now=live.now + HOUR).is_overdue
+    assert dataclasses.replace(live, now=live.now + HOUR, silent_ms=HOUR).is_overdue

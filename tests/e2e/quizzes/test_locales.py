@@ -33,6 +33,7 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.wordlist import words_as_digits
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
 from tests.support.recovery.backups import back_up, restore_school
@@ -81,20 +82,16 @@ async def standing(staff: Session, quiz: int) -> tuple[str, int | None, int]:
     return results.quiz.locale.tag, grade.points, results.count_outdated()
 
 
-def test_staff_are_offered_new_scores_after_a_change_during_an_attempt(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        quiz = await take_quiz(classroom, changed_to="es_ES")
-        assert await standing(classroom.instructor, quiz) == ("es_ES", 0, 1)
-
-    asyncio.run(scenario())
+@async_test
+async def test_staff_are_offered_new_scores_after_a_change_during_an_attempt(classroom: Classroom) -> None:
+    quiz = await take_quiz(classroom, changed_to="es_ES")
+    assert await standing(classroom.instructor, quiz) == ("es_ES", 0, 1)
 
 
-def test_staff_see_points_that_depend_on_a_false_locale(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        quiz = await take_quiz(classroom, claimed="es_ZZ")
-        assert await standing(classroom.instructor, quiz) == ("es_MX", 100, 1)
-
-    asyncio.run(scenario())
+@async_test
+async def test_staff_see_points_that_depend_on_a_false_locale(classroom: Classroom) -> None:
+    quiz = await take_quiz(classroom, claimed="es_ZZ")
+    assert await standing(classroom.instructor, quiz) == ("es_MX", 100, 1)
 
 
 def test_a_backup_keeps_the_locales_and_the_accepted_readings(classroom: Classroom, tmp_path: Path) -> None:
@@ -132,19 +129,17 @@ def test_a_backup_keeps_the_locales_and_the_accepted_readings(classroom: Classro
 
 
 @pytest.mark.slow
-def test_a_change_that_a_recovery_left_out_can_be_restored(classroom: Classroom) -> None:
+@async_test
+async def test_a_change_that_a_recovery_left_out_can_be_restored(classroom: Classroom) -> None:
     staff = classroom.instructor
 
-    async def scenario() -> None:
-        quiz = await take_quiz(classroom)
-        async with abandoned_history(classroom):
-            await change_locale(classroom, "es_ES")
-        lost = await wait_for_lost_changes(staff, 4)
-        assert await standing(staff, quiz) == ("es_MX", 0, 0)
-        assert await restore_changes(staff, lost) == {}
-        assert await standing(await sign_in(classroom.school, "omar"), quiz) == ("es_ES", 100, 0)
-
-    asyncio.run(scenario())
+    quiz = await take_quiz(classroom)
+    async with abandoned_history(classroom):
+        await change_locale(classroom, "es_ES")
+    lost = await wait_for_lost_changes(staff, 4)
+    assert await standing(staff, quiz) == ("es_MX", 0, 0)
+    assert await restore_changes(staff, lost) == {}
+    assert await standing(await sign_in(classroom.school, "omar"), quiz) == ("es_ES", 100, 0)
 
 
 @pytest.mark.slow
@@ -165,22 +160,20 @@ def test_a_change_without_a_quorum_applies_later(templates: Templates) -> None:
         asyncio.run(scenario(room))
 
 
-def test_a_passphrase_is_reset_with_digits_alone(classroom: Classroom) -> None:
+@async_test
+async def test_a_passphrase_is_reset_with_digits_alone(classroom: Classroom) -> None:
     node = classroom.school.nodes[0]
 
-    async def scenario() -> None:
-        quiz = await take_quiz(classroom)
-        await change_locale(classroom, "es_ES")
-        username = classroom.students[0].person.username
-        account = next(row for row in await classroom.admin.query(list_accounts) if row.username == username)
-        code = arabic_digits((await reinvite(classroom.admin, person=account)).code)
-        reset = await signin.open_invitation(node.link, code=code, user_data=node.user_data)
-        await reset.publish()
-        digits = arabic_digits(reset.passphrase)
-        await signin.sign_in(node.link, username=username, passphrase=digits, user_data=node.user_data)
-        assert await standing(classroom.instructor, quiz) == ("es_ES", 100, 0)
-
-    asyncio.run(scenario())
+    quiz = await take_quiz(classroom)
+    await change_locale(classroom, "es_ES")
+    username = classroom.students[0].person.username
+    account = next(row for row in await classroom.admin.query(list_accounts) if row.username == username)
+    code = arabic_digits((await reinvite(classroom.admin, person=account)).code)
+    reset = await signin.open_invitation(node.link, code=code, user_data=node.user_data)
+    await reset.publish()
+    digits = arabic_digits(reset.passphrase)
+    await signin.sign_in(node.link, username=username, passphrase=digits, user_data=node.user_data)
+    assert await standing(classroom.instructor, quiz) == ("es_ES", 100, 0)
 
 
 def test_grades_exported_in_any_language_are_imported_unchanged(classroom: Classroom, tmp_path: Path) -> None:
@@ -204,8 +197,9 @@ def test_grades_exported_in_any_language_are_imported_unchanged(classroom: Class
         i18n.set_language("en")
 
 
-def test_a_scale_grade_in_other_digits_is_not_a_percentage(classroom: Classroom) -> None:
-    book = asyncio.run(load_gradebook(classroom.instructor, course=classroom.course))
+@async_test
+async def test_a_scale_grade_in_other_digits_is_not_a_percentage(classroom: Classroom) -> None:
+    book = await load_gradebook(classroom.instructor, course=classroom.course)
     scale = tuple(
         ScaleStep(label=label, minimum=minimum)
         for label, minimum in (("5", 9000), ("4,5", 8000), ("٤", 7000))

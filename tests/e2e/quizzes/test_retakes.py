@@ -37,6 +37,7 @@ from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import EXAM, open_exam
 from tests.support.quizzes.quiz_items import ITEMS, sample_quiz
@@ -94,53 +95,51 @@ def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(classroom:
     asyncio.run(run())
 
 
-def test_reopened_exam_keeps_answers_marks_and_lateness_across_a_key_reset(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff, admin, student = classroom.instructor, classroom.admin, classroom.students[0]
-        key, number = (
-            sample_quiz("short_answer", "essay", "single_choice", settings=EXAM),
-            student.person.number,
-        )
-        quiz = await open_exam(staff, classroom.course, [student], key)
-        first, scorer = await take(student, quiz, "Lisbon", "The tilt"), QuizScorer(staff, quiz.assignment)
-        before = (await scorer.load()).all_counted()[number]
-        await scorer.save_mark(before, before.responses[1].response, ResponseMark(150))
-        await proctoring.end_sitting(staff, quiz, [number])
-        await close_assignment(staff, assignment=quiz.assignment)
-        await proctoring.reopen_attempts(staff, quiz, [number], 5)
-        (account,) = [row for row in await admin.query(list_accounts) if row.person == number]
-        student = await classroom.school.first_sign_in(
-            classroom.school.nodes[0], await people.reinvite(admin, person=account)
-        )
-        await Rewrapper(staff).run()
-        for open_attempt in (start_attempt, resume_attempt):
-            second = await open_attempt(student, quiz.assignment)
-            assert (second.prompts, second.responses) == (first.prompts, first.responses)
-            assert second.row.deadline(0) == second.row.started + 5 * 60_000
-        await take(student, quiz, "Porto")
-        after = (await scorer.load()).all_counted()[number]
-        assert (after.total, after.rivals, after.score.submitted) == (150, (), before.score.submitted)
-        with pytest.raises(CommandRejectedError):
-            await take(student, quiz)
-
-    asyncio.run(run())
-
-
-def test_settings_and_granted_attempts_lost_in_a_recovery_are_restored(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff, student, school = classroom.instructor, classroom.students[0], classroom.school
-        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+@async_test
+async def test_reopened_exam_keeps_answers_marks_and_lateness_across_a_key_reset(
+    classroom: Classroom,
+) -> None:
+    staff, admin, student = classroom.instructor, classroom.admin, classroom.students[0]
+    key, number = (
+        sample_quiz("short_answer", "essay", "single_choice", settings=EXAM),
+        student.person.number,
+    )
+    quiz = await open_exam(staff, classroom.course, [student], key)
+    first, scorer = await take(student, quiz, "Lisbon", "The tilt"), QuizScorer(staff, quiz.assignment)
+    before = (await scorer.load()).all_counted()[number]
+    await scorer.save_mark(before, before.responses[1].response, ResponseMark(150))
+    await proctoring.end_sitting(staff, quiz, [number])
+    await close_assignment(staff, assignment=quiz.assignment)
+    await proctoring.reopen_attempts(staff, quiz, [number], 5)
+    (account,) = [row for row in await admin.query(list_accounts) if row.person == number]
+    student = await classroom.school.first_sign_in(
+        classroom.school.nodes[0], await people.reinvite(admin, person=account)
+    )
+    await Rewrapper(staff).run()
+    for open_attempt in (start_attempt, resume_attempt):
+        second = await open_attempt(student, quiz.assignment)
+        assert (second.prompts, second.responses) == (first.prompts, first.responses)
+        assert second.row.deadline(0) == second.row.started + 5 * 60_000
+    await take(student, quiz, "Porto")
+    after = (await scorer.load()).all_counted()[number]
+    assert (after.total, after.rivals, after.score.submitted) == (150, (), before.score.submitted)
+    with pytest.raises(CommandRejectedError):
         await take(student, quiz)
-        async with abandoned_history(classroom):
-            await edit_quiz_settings(staff, quiz, replace(quiz.settings, minutes=7))
-            await proctoring.grant_attempt(staff, quiz, student.person.number)
-        staff = await session_at(school, school.nodes[0], staff.person.username)
-        await eventually(lambda: lost_changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
-        quiz = await load_quiz(staff, quiz.assignment)
-        assert (quiz.settings.minutes, quiz.allowed_attempts(student.person.number)) == (7, 2)
 
-    asyncio.run(run())
+
+@async_test
+async def test_settings_and_granted_attempts_lost_in_a_recovery_are_restored(classroom: Classroom) -> None:
+    staff, student, school = classroom.instructor, classroom.students[0], classroom.school
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(student, quiz)
+    async with abandoned_history(classroom):
+        await edit_quiz_settings(staff, quiz, replace(quiz.settings, minutes=7))
+        await proctoring.grant_attempt(staff, quiz, student.person.number)
+    staff = await session_at(school, school.nodes[0], staff.person.username)
+    await eventually(lambda: lost_changes.count_lost_changes(staff))
+    assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
+    quiz = await load_quiz(staff, quiz.assignment)
+    assert (quiz.settings.minutes, quiz.allowed_attempts(student.person.number)) == (7, 2)
 
 
 async def edit_reopen_and_grant(room: Classroom) -> QuizRow:
@@ -191,39 +190,36 @@ def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, t
         asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))
 
 
-def test_course_copy_has_the_edited_settings_but_no_extra_attempts(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff, old = classroom.instructor, await edit_reopen_and_grant(classroom)
-        plan = await copy.preview_copy(staff, course=classroom.course, days=365)
-        new, _batch = await copy.copy_course(staff, plan=plan, content=plan.content)
-        await course.enrol(staff, course=new, students=old.retaking)
-        (draft,) = await load_records(staff, QuizDraft, course=new)
-        quiz = await load_quiz(
-            staff, await publish_quiz_draft(ItemBank(staff, new), draft.row.slot, draft.content)
-        )
-        assert (quiz.settings, quiz.grants, quiz.retaking) == (old.settings, (), ())
-
-    asyncio.run(run())
+@async_test
+async def test_course_copy_has_the_edited_settings_but_no_extra_attempts(classroom: Classroom) -> None:
+    staff, old = classroom.instructor, await edit_reopen_and_grant(classroom)
+    plan = await copy.preview_copy(staff, course=classroom.course, days=365)
+    new, _batch = await copy.copy_course(staff, plan=plan, content=plan.content)
+    await course.enrol(staff, course=new, students=old.retaking)
+    (draft,) = await load_records(staff, QuizDraft, course=new)
+    quiz = await load_quiz(
+        staff, await publish_quiz_draft(ItemBank(staff, new), draft.row.slot, draft.content)
+    )
+    assert (quiz.settings, quiz.grants, quiz.retaking) == (old.settings, (), ())
 
 
-def test_erased_answers_neither_return_nor_block_a_reopening(classroom: Classroom) -> None:
-    async def run() -> None:
-        admin, quiz = classroom.admin, await edit_reopen_and_grant(classroom)
-        for student in classroom.students:
-            content = await erasure.find_personal_content(admin, person=student.person.number)
-            await erasure.erase(admin, entries=content.own, reason="Requested")
-        assert await load_quiz(classroom.instructor, quiz.assignment) == quiz
-        for student in classroom.students:
-            assert not (await start_attempt(student, quiz.assignment)).responses
-            await take(student, quiz, "Lisbon")
-        grade = (await scored_row(classroom, quiz)).saved_grade
-        assert grade is not None
-        assert grade.points == 200
-
-    asyncio.run(run())
+@async_test
+async def test_erased_answers_neither_return_nor_block_a_reopening(classroom: Classroom) -> None:
+    admin, quiz = classroom.admin, await edit_reopen_and_grant(classroom)
+    for student in classroom.students:
+        content = await erasure.find_personal_content(admin, person=student.person.number)
+        await erasure.erase(admin, entries=content.own, reason="Requested")
+    assert await load_quiz(classroom.instructor, quiz.assignment) == quiz
+    for student in classroom.students:
+        assert not (await start_attempt(student, quiz.assignment)).responses
+        await take(student, quiz, "Lisbon")
+    grade = (await scored_row(classroom, quiz)).saved_grade
+    assert grade is not None
+    assert grade.points == 200
 
 
-def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: Classroom) -> None:
+@async_test
+async def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: Classroom) -> None:
     staff = classroom.instructor
     chosen, other = classroom.students
 
@@ -231,26 +227,23 @@ def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: 
         records = await load_records(student, QuizReview, course=classroom.course, history=True)
         return any(b"Lisbon" in record.content.inline for record in records)
 
-    async def run() -> None:
-        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
-        await take(chosen, quiz, "Porto")
-        await scored_row(classroom, quiz)
-        assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
-        await take(other, quiz, "Porto")
-        await scored_row(classroom, quiz)
-        preview = await preview_release(staff, assignment=quiz.assignment)
-        assert (preview.release_count, preview.shows_answers_early) == (2, False)
-        await release_grades(staff, preview=preview.only_for({chosen.person.number}))
-        await eventually(lambda: can_read_key(chosen))
-        rows = await staff.query(
-            list_records, QuizReview.TYPE, staff.person.number, classroom.course, quiz.assignment
-        )
-        assert {row.student: row.is_released for row in rows} == {
-            chosen.person.number: True,
-            other.person.number: False,
-        }
-        assert not await can_read_key(other)
-        remaining = await preview_release(staff, assignment=quiz.assignment)
-        assert [line.row.student for line in remaining.lines if line.will_release] == [other.person.number]
-
-    asyncio.run(run())
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(chosen, quiz, "Porto")
+    await scored_row(classroom, quiz)
+    assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+    await take(other, quiz, "Porto")
+    await scored_row(classroom, quiz)
+    preview = await preview_release(staff, assignment=quiz.assignment)
+    assert (preview.release_count, preview.shows_answers_early) == (2, False)
+    await release_grades(staff, preview=preview.only_for({chosen.person.number}))
+    await eventually(lambda: can_read_key(chosen))
+    rows = await staff.query(
+        list_records, QuizReview.TYPE, staff.person.number, classroom.course, quiz.assignment
+    )
+    assert {row.student: row.is_released for row in rows} == {
+        chosen.person.number: True,
+        other.person.number: False,
+    }
+    assert not await can_read_key(other)
+    remaining = await preview_release(staff, assignment=quiz.assignment)
+    assert [line.row.student for line in remaining.lines if line.will_release] == [other.person.number]

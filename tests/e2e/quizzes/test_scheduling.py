@@ -55,6 +55,7 @@ from lms_desktop.wire import encode
 from tests.e2e.lab import COURSE, DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import EXAM
 from tests.support.quizzes.quiz_items import answers
@@ -94,233 +95,215 @@ async def take(staff: Session, student: Session, assignment: int, answer: str) -
     return attempt.prompts[0].text, results.all_counted()[student.person.number].total
 
 
-def test_scheduled_exam_is_published_by_a_node_that_cannot_read_it(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, mia = classroom.instructor, classroom.students[0]
-        bank, draft = await write_quiz(classroom, EXAM)
-        await store_scheme(staff, bank.course, SCHEME, None)
-        draft = replace(draft, selected_only=True, students=(mia.person.number,))
-        number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + HOUR_MS)
+@async_test
+async def test_scheduled_exam_is_published_by_a_node_that_cannot_read_it(classroom: Classroom) -> None:
+    staff, mia = classroom.instructor, classroom.students[0]
+    bank, draft = await write_quiz(classroom, EXAM)
+    await store_scheme(staff, bank.course, SCHEME, None)
+    draft = replace(draft, selected_only=True, students=(mia.person.number,))
+    number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + HOUR_MS)
 
-        assert (await load_plan(mia, bank.course)).find(SLOT) is None
-        assert await drafts.list_drafts(mia, course=bank.course) == ()
-        (scheduled,) = await drafts.list_drafts(staff, course=bank.course)
-        (key,) = await load_records(staff, QuizAnswerKey, course=bank.course)
-        for secret in (key.content.content_key, key.content.blob.key):
-            assert secret not in encode(scheduled.payload), "storage nodes can decrypt the payload"
+    assert (await load_plan(mia, bank.course)).find(SLOT) is None
+    assert await drafts.list_drafts(mia, course=bank.course) == ()
+    (scheduled,) = await drafts.list_drafts(staff, course=bank.course)
+    (key,) = await load_records(staff, QuizAnswerKey, course=bank.course)
+    for secret in (key.content.content_key, key.content.blob.key):
+        assert secret not in encode(scheduled.payload), "storage nodes can decrypt the payload"
 
-        await skip_two_hours(classroom)
-        await eventually(lambda: mia.query(get_assignment, number))
-        item = await plan_item(mia, bank.course)
-        assert item.record == number
-        assert (await load_scheme(staff, bank.course)).rule_for(number).category == 1
-        quiz = await publishing.load_quiz(mia, number)
-        with pytest.raises(CannotDecryptError):
-            await publishing.load_student_questions(mia, quiz)
-        await start_sitting(staff, quiz, [mia.person.number])
-        assert await take(staff, mia, number, "H2O") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+    await skip_two_hours(classroom)
+    await eventually(lambda: mia.query(get_assignment, number))
+    item = await plan_item(mia, bank.course)
+    assert item.record == number
+    assert (await load_scheme(staff, bank.course)).rule_for(number).category == 1
+    quiz = await publishing.load_quiz(mia, number)
+    with pytest.raises(CannotDecryptError):
+        await publishing.load_student_questions(mia, quiz)
+    await start_sitting(staff, quiz, [mia.person.number])
+    assert await take(staff, mia, number, "H2O") == (WATER.text, 100)
 
 
-def test_staff_app_publishes_a_quiz_when_no_storage_node_can(
+@async_test
+async def test_staff_app_publishes_a_quiz_when_no_storage_node_can(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limits, "MAX_SCHEDULE_RECIPIENTS", 0)
 
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() - HOUR_MS)
-        await drafts.publish_overdue(staff, course=bank.course)
-        number = (await plan_item(staff, bank.course)).record
-        assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() - HOUR_MS)
+    await drafts.publish_overdue(staff, course=bank.course)
+    number = (await plan_item(staff, bank.course)).record
+    assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
 
 @pytest.mark.parametrize("is_scheduled", [False, True])
-def test_edited_quiz_keeps_its_place_category_audience_and_extensions(
+@async_test
+async def test_edited_quiz_keeps_its_place_category_audience_and_extensions(
     classroom: Classroom, is_scheduled: bool
 ) -> None:
-    async def scenario() -> None:
-        staff, mia = classroom.instructor, classroom.students[0]
-        bank, draft = await write_quiz(classroom)
-        await store_scheme(staff, bank.course, SCHEME, None)
-        draft = replace(draft, selected_only=True, students=(mia.person.number,))
-        draft = replace(draft, opens=draft.due - 4 * DAY_MS, closes=draft.due)
-        first = await publish_quiz_draft(bank, SLOT, draft)
-        until = draft.due + DAY_MS
-        await grant_extension(staff, assignment=first, students=draft.students, due_ms=until, reason="Ill")
-        quiz = await publishing.load_quiz(staff, first)
-        await publishing.edit_quiz_settings(staff, quiz, QuizSettings(attempts=2))
+    staff, mia = classroom.instructor, classroom.students[0]
+    bank, draft = await write_quiz(classroom)
+    await store_scheme(staff, bank.course, SCHEME, None)
+    draft = replace(draft, selected_only=True, students=(mia.person.number,))
+    draft = replace(draft, opens=draft.due - 4 * DAY_MS, closes=draft.due)
+    first = await publish_quiz_draft(bank, SLOT, draft)
+    until = draft.due + DAY_MS
+    await grant_extension(staff, assignment=first, students=draft.students, due_ms=until, reason="Ill")
+    quiz = await publishing.load_quiz(staff, first)
+    await publishing.edit_quiz_settings(staff, quiz, QuizSettings(attempts=2))
 
-        restored = await unpublish(bank)
-        edited_plan = replace(draft.plan, settings=QuizSettings(attempts=2))
-        assert restored == replace(draft, plan=edited_plan, was_readable=True)
-        assert (await load_plan(mia, bank.course)).find(SLOT) is None
-        await bank.change({next(iter(bank.items)): AMMONIA})
-        await save_quiz_draft(bank, SLOT, restored)
-        publish_at = await staff.now_ms() if is_scheduled else None
-        second = await publish_quiz_draft(bank, SLOT, restored, publish_at=publish_at)
+    restored = await unpublish(bank)
+    edited_plan = replace(draft.plan, settings=QuizSettings(attempts=2))
+    assert restored == replace(draft, plan=edited_plan, was_readable=True)
+    assert (await load_plan(mia, bank.course)).find(SLOT) is None
+    await bank.change({next(iter(bank.items)): AMMONIA})
+    await save_quiz_draft(bank, SLOT, restored)
+    publish_at = await staff.now_ms() if is_scheduled else None
+    second = await publish_quiz_draft(bank, SLOT, restored, publish_at=publish_at)
 
-        assert await take(staff, mia, second, "NH3") == (AMMONIA.text, 100)
-        assert (await plan_item(mia, bank.course)).record == second
-        stable_id = (await course.get_assignment(staff, second)).stable_id
-        assert (await load_scheme(staff, bank.course)).rule_for(stable_id).category == 1
-        (override,) = await load_accommodations(mia)
-        assert (override.assignment, override.until, override.exempt) == (second, until, False)
-        assert len(await load_records(staff, QuizAnswerKey, course=bank.course)) == 1
-
-    asyncio.run(scenario())
+    assert await take(staff, mia, second, "NH3") == (AMMONIA.text, 100)
+    assert (await plan_item(mia, bank.course)).record == second
+    stable_id = (await course.get_assignment(staff, second)).stable_id
+    assert (await load_scheme(staff, bank.course)).rule_for(stable_id).category == 1
+    (override,) = await load_accommodations(mia)
+    assert (override.assignment, override.until, override.exempt) == (second, until, False)
+    assert len(await load_records(staff, QuizAnswerKey, course=bank.course)) == 1
 
 
-def test_unpublishing_keeps_a_corrected_key(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        quiz = await publishing.load_quiz(staff, await publish_quiz_draft(bank, SLOT, draft))
-        question_set = await publishing.load_staff_questions(staff, quiz)
-        assert question_set.answer_key is not None
-        key = question_set.answer_key.corrected(0, replace(WATER, body=ShortAnswer(answers(HOH=100))))
-        await publishing.replace_answer_key(staff, quiz, question_set, key)
-        number = await publish_quiz_draft(bank, SLOT, await unpublish(bank))
-        assert await take(staff, classroom.students[0], number, "HOH") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+@async_test
+async def test_unpublishing_keeps_a_corrected_key(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    quiz = await publishing.load_quiz(staff, await publish_quiz_draft(bank, SLOT, draft))
+    question_set = await publishing.load_staff_questions(staff, quiz)
+    assert question_set.answer_key is not None
+    key = question_set.answer_key.corrected(0, replace(WATER, body=ShortAnswer(answers(HOH=100))))
+    await publishing.replace_answer_key(staff, quiz, question_set, key)
+    number = await publish_quiz_draft(bank, SLOT, await unpublish(bank))
+    assert await take(staff, classroom.students[0], number, "HOH") == (WATER.text, 100)
 
 
-def test_an_app_that_dies_while_publishing_leaves_no_quiz_without_its_key(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        call = staff.link.call
+@async_test
+async def test_an_app_that_dies_while_publishing_leaves_no_quiz_without_its_key(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    call = staff.link.call
 
-        async def die_after_the_first_write(request: Any, **options: Any) -> Any:
-            response = await call(request, **options)
-            if isinstance(request, Submit | SubmitBatch):
-                raise SystemError
-            return response
+    async def die_after_the_first_write(request: Any, **options: Any) -> Any:
+        response = await call(request, **options)
+        if isinstance(request, Submit | SubmitBatch):
+            raise SystemError
+        return response
 
-        key = await build_key(bank, draft.plan)
-        with patch.object(staff.link, "call", die_after_the_first_write), pytest.raises(SystemError):
-            await publishing.publish_quiz(staff, bank.course, outline(draft, staff.zone), key, SLOT)
-        await eventually(lambda: load_records(staff, QuizAnswerKey, course=bank.course))
-        number = (await plan_item(staff, bank.course)).record
-        assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+    key = await build_key(bank, draft.plan)
+    with patch.object(staff.link, "call", die_after_the_first_write), pytest.raises(SystemError):
+        await publishing.publish_quiz(staff, bank.course, outline(draft, staff.zone), key, SLOT)
+    await eventually(lambda: load_records(staff, QuizAnswerKey, course=bank.course))
+    number = (await plan_item(staff, bank.course)).record
+    assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
 
-def test_losing_a_race_to_publish_does_not_replace_the_answer_key(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
-        (stale,) = await drafts.list_drafts(staff, course=bank.course)
-        number = await publish_quiz_draft(bank, SLOT, draft)
-        await bank.change({next(iter(bank.items)): AMMONIA})
-        content = (await course.get_assignment(staff, number)).content
-        with pytest.raises(CommandRejectedError):
-            await publishing.publish_quiz(
-                staff, bank.course, content, await build_key(bank, draft.plan), SLOT, stale
-            )
+@async_test
+async def test_losing_a_race_to_publish_does_not_replace_the_answer_key(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
+    (stale,) = await drafts.list_drafts(staff, course=bank.course)
+    number = await publish_quiz_draft(bank, SLOT, draft)
+    await bank.change({next(iter(bank.items)): AMMONIA})
+    content = (await course.get_assignment(staff, number)).content
+    with pytest.raises(CommandRejectedError):
+        await publishing.publish_quiz(
+            staff, bank.course, content, await build_key(bank, draft.plan), SLOT, stale
+        )
 
-        async def has_both_keys() -> bool:
-            return len(await load_records(staff, QuizAnswerKey, course=bank.course, history=True)) == 2
+    async def has_both_keys() -> bool:
+        return len(await load_records(staff, QuizAnswerKey, course=bank.course, history=True)) == 2
 
-        await eventually(has_both_keys)
-        assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+    await eventually(has_both_keys)
+    assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
 
-def test_started_quiz_stays_published_and_leaves_no_rejection_in_the_inbox(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        number = await publish_quiz_draft(bank, SLOT, draft)
-        await start_attempt(classroom.students[0], number)
-        with pytest.raises(InvalidInputError, match="has started"):
-            await unpublish(bank)
-        with (
-            patch("lms_desktop.client.coursework.unpublishing.has_started", return_value=False),
-            pytest.raises(CommandRejectedError, match="student activity"),
-        ):
-            await unpublish(bank)
-        assert (await plan_item(staff, bank.course)).record == number
-        assert not [item for item in await load_inbox(staff) if "Rejected" in item.title]
-
-    asyncio.run(scenario())
-
-
-def test_week_posted_with_later_dates_schedules_its_quiz(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff, week = classroom.instructor, Placement()
-        bank, draft = await write_quiz(classroom)
-        await drafts.publish(staff, course=bank.course, content=Section("Week 2"), place=week)
-        number = await publish_quiz_draft(bank, SLOT, draft, Placement(SLOT, section=week.plan_id))
-        published = (await course.get_assignment(staff, number)).published
-        other = (await course.create_course(staff, Course("Science 8C", "8C", ""))).record_id
-        plan = await load_plan(staff, bank.course)
-        items = [item for item in plan.items if item.section == week.plan_id]
-        for _try in range(2):
-            assert not (await bulk.post_items(staff, plan, items, other, 7, lambda done, total: None)).failed
-
-        item = await plan_item(staff, other)
-        assert item.scheduled_at == pytest.approx(published + 7 * DAY_MS, abs=HOUR_MS + 1000)
-        assert item.section == week.plan_id
-        assert await staff.query(list_assignments, other) == []
-        posted = await load_plan(staff, other)
-        assert not (await bulk.unpublish_items(staff, posted, posted.items, lambda done, total: None)).failed
-        posted = await load_plan(staff, other)
-        assert [(item.record, item.scheduled_at) for item in posted.items] == [(0, None)] * 2
-        assert not [item for item in await load_inbox(staff) if "Rejected" in item.title]
-
-        now = await staff.now_ms()
-        assert not (
-            await bulk.schedule_items(staff, posted, posted.items, now, lambda done, total: None)
-        ).failed
-        (row,) = await eventually(lambda: staff.query(list_assignments, other))
-        assert row.quiz == draft.plan.settings
-
-    asyncio.run(scenario())
+@async_test
+async def test_started_quiz_stays_published_and_leaves_no_rejection_in_the_inbox(
+    classroom: Classroom,
+) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    number = await publish_quiz_draft(bank, SLOT, draft)
+    await start_attempt(classroom.students[0], number)
+    with pytest.raises(InvalidInputError, match="has started"):
+        await unpublish(bank)
+    with (
+        patch("lms_desktop.client.coursework.unpublishing.has_started", return_value=False),
+        pytest.raises(CommandRejectedError, match="student activity"),
+    ):
+        await unpublish(bank)
+    assert (await plan_item(staff, bank.course)).record == number
+    assert not [item for item in await load_inbox(staff) if "Rejected" in item.title]
 
 
-def test_deleting_a_scheduled_quiz_deletes_its_schedule_and_key(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
-        await bulk.delete_draft(staff, await plan_item(staff, bank.course))
-        assert (await load_plan(staff, bank.course)).find(SLOT) is None
-        assert await drafts.list_drafts(staff, course=bank.course) == ()
-        assert await load_records(staff, QuizAnswerKey, course=bank.course) == []
+@async_test
+async def test_week_posted_with_later_dates_schedules_its_quiz(classroom: Classroom) -> None:
+    staff, week = classroom.instructor, Placement()
+    bank, draft = await write_quiz(classroom)
+    await drafts.publish(staff, course=bank.course, content=Section("Week 2"), place=week)
+    number = await publish_quiz_draft(bank, SLOT, draft, Placement(SLOT, section=week.plan_id))
+    published = (await course.get_assignment(staff, number)).published
+    other = (await course.create_course(staff, Course("Science 8C", "8C", ""))).record_id
+    plan = await load_plan(staff, bank.course)
+    items = [item for item in plan.items if item.section == week.plan_id]
+    for _try in range(2):
+        assert not (await bulk.post_items(staff, plan, items, other, 7, lambda done, total: None)).failed
 
-    asyncio.run(scenario())
+    item = await plan_item(staff, other)
+    assert item.scheduled_at == pytest.approx(published + 7 * DAY_MS, abs=HOUR_MS + 1000)
+    assert item.section == week.plan_id
+    assert await staff.query(list_assignments, other) == []
+    posted = await load_plan(staff, other)
+    assert not (await bulk.unpublish_items(staff, posted, posted.items, lambda done, total: None)).failed
+    posted = await load_plan(staff, other)
+    assert [(item.record, item.scheduled_at) for item in posted.items] == [(0, None)] * 2
+    assert not [item for item in await load_inbox(staff) if "Rejected" in item.title]
+
+    now = await staff.now_ms()
+    assert not (await bulk.schedule_items(staff, posted, posted.items, now, lambda done, total: None)).failed
+    (row,) = await eventually(lambda: staff.query(list_assignments, other))
+    assert row.quiz == draft.plan.settings
+
+
+@async_test
+async def test_deleting_a_scheduled_quiz_deletes_its_schedule_and_key(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
+    await bulk.delete_draft(staff, await plan_item(staff, bank.course))
+    assert (await load_plan(staff, bank.course)).find(SLOT) is None
+    assert await drafts.list_drafts(staff, course=bank.course) == ()
+    assert await load_records(staff, QuizAnswerKey, course=bank.course) == []
 
 
 @pytest.mark.parametrize("delay_ms", [0, DAY_MS], ids=["published", "scheduled"])
-def test_course_copy_has_a_scheduled_quiz_once_with_its_category(classroom: Classroom, delay_ms: int) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await store_scheme(staff, bank.course, SCHEME, None)
-        number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + delay_ms)
-        if not delay_ms:
-            await eventually(lambda: staff.query(get_assignment, number))
-        work = await find_coursework(staff, bank.course, SLOT)
-        assert work is not None
-        await store_scheme(staff, bank.course, SCHEME.with_rule(GradeItemRule(work.stable_id, None)), None)
-        preview = await copy.preview_copy(staff, course=bank.course, days=0)
-        new, failures = await copy.copy_course(staff, plan=preview, content=Course("Next year", "N", ""))
-        assert not failures
-        (item,) = (item for item in (await load_plan(staff, new)).items if item.title == draft.title)
-        assert item.quiz_draft is not None
-        assert (item.plan_id, item.scheduled_at, item.quiz_draft.content.plan) == (SLOT, None, draft.plan)
-        assert (await load_scheme(staff, new)).rule_for(SLOT).category is None
-
-    asyncio.run(scenario())
+@async_test
+async def test_course_copy_has_a_scheduled_quiz_once_with_its_category(
+    classroom: Classroom, delay_ms: int
+) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await store_scheme(staff, bank.course, SCHEME, None)
+    number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + delay_ms)
+    if not delay_ms:
+        await eventually(lambda: staff.query(get_assignment, number))
+    work = await find_coursework(staff, bank.course, SLOT)
+    assert work is not None
+    await store_scheme(staff, bank.course, SCHEME.with_rule(GradeItemRule(work.stable_id, None)), None)
+    preview = await copy.preview_copy(staff, course=bank.course, days=0)
+    new, failures = await copy.copy_course(staff, plan=preview, content=Course("Next year", "N", ""))
+    assert not failures
+    (item,) = (item for item in (await load_plan(staff, new)).items if item.title == draft.title)
+    assert item.quiz_draft is not None
+    assert (item.plan_id, item.scheduled_at, item.quiz_draft.content.plan) == (SLOT, None, draft.plan)
+    assert (await load_scheme(staff, new)).rule_for(SLOT).category is None
 
 
 def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
@@ -360,22 +343,20 @@ def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
         machine.close()
 
 
-def test_erased_schedule_can_be_deleted_and_the_quiz_published_again(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
-        (row,) = await staff.query(
-            list_audit_entries, AuditFilter(staff.person.number, (DraftSave.KIND,) * 2), limits.MAX_NUMBER, 9
-        )
-        await erasure.erase(classroom.admin, entries=[row.position], reason="Wrong course")
-        item = await plan_item(staff, bank.course)
-        assert (item.is_erased, item.scheduled_at) == (True, None)
-        await bulk.delete_draft(staff, item)
-        number = await publish_quiz_draft(bank, SLOT, draft)
-        assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
-
-    asyncio.run(scenario())
+@async_test
+async def test_erased_schedule_can_be_deleted_and_the_quiz_published_again(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms() + DAY_MS)
+    (row,) = await staff.query(
+        list_audit_entries, AuditFilter(staff.person.number, (DraftSave.KIND,) * 2), limits.MAX_NUMBER, 9
+    )
+    await erasure.erase(classroom.admin, entries=[row.position], reason="Wrong course")
+    item = await plan_item(staff, bank.course)
+    assert (item.is_erased, item.scheduled_at) == (True, None)
+    await bulk.delete_draft(staff, item)
+    number = await publish_quiz_draft(bank, SLOT, draft)
+    assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
 
 def test_schedule_cannot_be_changed_or_cancelled_offline(classroom: Classroom) -> None:
@@ -428,56 +409,50 @@ def test_unpublished_quiz_can_be_edited_offline(classroom: Classroom) -> None:
         asyncio.run(scenario(laptop))
 
 
-def test_recovery_restores_an_unpublished_and_rescheduled_quiz(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with temporary_classroom(tmp_path) as classroom:
-            staff = classroom.instructor
-            bank, draft = await write_quiz(classroom)
-            await publish_quiz_draft(bank, SLOT, draft)
-            async with abandoned_history(classroom):
-                draft = await unpublish(bank)
-                await bank.change({next(iter(bank.items)): AMMONIA})
-                number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms())
-                await eventually(lambda: staff.query(get_assignment, number))
-            own = await wait_for_lost_changes(staff, 8)
-            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
-            assert await take(staff, classroom.students[0], number, "NH3") == (AMMONIA.text, 100)
-
-    asyncio.run(scenario())
+@async_test
+async def test_recovery_restores_an_unpublished_and_rescheduled_quiz(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path) as classroom:
+        staff = classroom.instructor
+        bank, draft = await write_quiz(classroom)
+        await publish_quiz_draft(bank, SLOT, draft)
+        async with abandoned_history(classroom):
+            draft = await unpublish(bank)
+            await bank.change({next(iter(bank.items)): AMMONIA})
+            number = await publish_quiz_draft(bank, SLOT, draft, publish_at=await staff.now_ms())
+            await eventually(lambda: staff.query(get_assignment, number))
+        own = await wait_for_lost_changes(staff, 8)
+        assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+        assert await take(staff, classroom.students[0], number, "NH3") == (AMMONIA.text, 100)
 
 
 @pytest.mark.parametrize(
     ("settings", "is_hidden"), [(QuizSettings(), True), (EXAM, False), (QuizSettings(practice=True), False)]
 )
-def test_publishing_from_the_plan_keeps_graded_questions_secret_until_the_quiz_opens(
+@async_test
+async def test_publishing_from_the_plan_keeps_graded_questions_secret_until_the_quiz_opens(
     classroom: Classroom, settings: QuizSettings, is_hidden: bool
 ) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom, settings)
-        opens = await staff.now_ms() + HOUR_MS
-        await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
-        plan = await load_plan(staff, bank.course)
-        result = await bulk.publish_items(staff, plan, [await plan_item(staff, bank.course)])
-        assert result.failed == []
-        item = await plan_item(staff, bank.course)
-        assert item.scheduled_at == (opens if is_hidden else None)
-        assert bool(item.record) != is_hidden
-        assert bool(result.notes) == is_hidden
-
-    asyncio.run(scenario())
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom, settings)
+    opens = await staff.now_ms() + HOUR_MS
+    await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
+    plan = await load_plan(staff, bank.course)
+    result = await bulk.publish_items(staff, plan, [await plan_item(staff, bank.course)])
+    assert result.failed == []
+    item = await plan_item(staff, bank.course)
+    assert item.scheduled_at == (opens if is_hidden else None)
+    assert bool(item.record) != is_hidden
+    assert bool(result.notes) == is_hidden
 
 
-def test_a_scheduled_copy_stays_secret_until_it_opens(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        staff = classroom.instructor
-        bank, draft = await write_quiz(classroom)
-        opens = await staff.now_ms() + 2 * HOUR_MS
-        await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
-        other = (await course.create_course(staff, COURSE)).record_id
-        target = PostTarget(other, publish_at=opens - HOUR_MS)
-        await post_to_course(staff, course=bank.course, item=SLOT, target=target)
-        (posted,) = (await load_plan(staff, other)).items
-        assert posted.scheduled_at == pytest.approx(opens, abs=60_000)
-
-    asyncio.run(scenario())
+@async_test
+async def test_a_scheduled_copy_stays_secret_until_it_opens(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, draft = await write_quiz(classroom)
+    opens = await staff.now_ms() + 2 * HOUR_MS
+    await save_quiz_draft(bank, SLOT, replace(draft, opens=opens))
+    other = (await course.create_course(staff, COURSE)).record_id
+    target = PostTarget(other, publish_at=opens - HOUR_MS)
+    await post_to_course(staff, course=bank.course, item=SLOT, target=target)
+    (posted,) = (await load_plan(staff, other)).items
+    assert posted.scheduled_at == pytest.approx(opens, abs=60_000)

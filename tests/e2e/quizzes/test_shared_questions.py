@@ -24,6 +24,7 @@ from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from tests.e2e.lab import THREE_NODES, Classroom, copy_classroom
+from tests.support.async_tests import async_test
 from tests.support.quizzes.exams import EXAM
 from tests.support.quizzes.practice import KeepSharedQuestions
 from tests.support.quizzes.quiz_items import answers
@@ -73,109 +74,99 @@ async def revealed(bank: ItemBank, title: str = "Revision") -> set[str]:
 
 
 @pytest.mark.parametrize("later", [False, True], ids=["published", "scheduled"])
-def test_practice_leaves_out_an_exams_questions_and_their_copies(classroom: Classroom, later: bool) -> None:
-    async def run() -> None:
-        bank, secret = await fill_bank(classroom)
-        assert not await publish(bank, FINAL, later=later)
-        await bank.change({secret: replace(PERU, text="Peru's capital?", category="Moved")})
-        await bank.add([replace(PERU, category="Copies")])
-        notes = await publish(bank, REVISION, later=later)
-        assert "“Final” can also ask: “Peru's capital?”, “Capital of Peru?”" in notes
-        assert await revealed(bank) == {"Bamako"}
+@async_test
+async def test_practice_leaves_out_an_exams_questions_and_their_copies(
+    classroom: Classroom, later: bool
+) -> None:
+    bank, secret = await fill_bank(classroom)
+    assert not await publish(bank, FINAL, later=later)
+    await bank.change({secret: replace(PERU, text="Peru's capital?", category="Moved")})
+    await bank.add([replace(PERU, category="Copies")])
+    notes = await publish(bank, REVISION, later=later)
+    assert "“Final” can also ask: “Peru's capital?”, “Capital of Peru?”" in notes
+    assert await revealed(bank) == {"Bamako"}
 
-        rehearsal = QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE))
-        with pytest.raises(InvalidInputError, match="nothing to practise"):
-            await publish(bank, rehearsal)
-        await publish_quiz_draft(bank, random_id(), rehearsal, review=KeepSharedQuestions())
-        assert await revealed(bank, "Rehearsal") == {"Lima"}
-
-    asyncio.run(run())
-
-
-def test_an_exam_takes_its_questions_out_of_scheduled_practice(classroom: Classroom) -> None:
-    async def run() -> None:
-        bank, secret = await fill_bank(classroom)
-        await publish(bank, REVISION, later=True)
-        await publish(
-            bank, QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE)), later=True
-        )
-        scheduled_at = (await find(bank, "Revision")).scheduled_at
-        notes = await publish(bank, FINAL)
-        assert "left out of “Revision”" in notes
-        assert await revealed(bank) == {"Bamako"}
-        assert (await find(bank, "Revision")).scheduled_at == scheduled_at
-        assert "“Rehearsal” is a draft again" in notes
-        assert (await find(bank, "Rehearsal")).scheduled_at is None
-
-    asyncio.run(run())
+    rehearsal = QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE))
+    with pytest.raises(InvalidInputError, match="nothing to practise"):
+        await publish(bank, rehearsal)
+    await publish_quiz_draft(bank, random_id(), rehearsal, review=KeepSharedQuestions())
+    assert await revealed(bank, "Rehearsal") == {"Lima"}
 
 
-def test_the_author_is_told_of_revealed_answers_even_after_deleting_the_quiz(classroom: Classroom) -> None:
-    async def run() -> None:
-        bank, _secret = await fill_bank(classroom)
+@async_test
+async def test_an_exam_takes_its_questions_out_of_scheduled_practice(classroom: Classroom) -> None:
+    bank, secret = await fill_bank(classroom)
+    await publish(bank, REVISION, later=True)
+    await publish(bank, QuizDraft("Rehearsal", plan=QuizPlan((FixedQuestion(secret),), PRACTICE)), later=True)
+    scheduled_at = (await find(bank, "Revision")).scheduled_at
+    notes = await publish(bank, FINAL)
+    assert "left out of “Revision”" in notes
+    assert await revealed(bank) == {"Bamako"}
+    assert (await find(bank, "Revision")).scheduled_at == scheduled_at
+    assert "“Rehearsal” is a draft again" in notes
+    assert (await find(bank, "Rehearsal")).scheduled_at is None
+
+
+@async_test
+async def test_the_author_is_told_of_revealed_answers_even_after_deleting_the_quiz(
+    classroom: Classroom,
+) -> None:
+    bank, _secret = await fill_bank(classroom)
+    await publish(bank, REVISION)
+    warning = "“Revision” has already revealed the answers to: “Capital of Peru?”."
+    assert warning in await publish(bank, FINAL)
+    plan = await load_plan(bank.session, bank.course)
+    await bulk.unpublish_item(bank.session, plan, await find(bank, "Revision"))
+    assert (await publish(bank, FINAL, later=True)).count(warning) == 1
+
+    practice = await find(bank, "Revision")
+    assert practice.quiz_draft is not None
+    await publish_quiz_draft(
+        bank,
+        practice.plan_id,
+        practice.quiz_draft.content,
+        publish_at=await bank.session.now_ms() + HOUR,
+        review=KeepSharedQuestions(),
+    )
+    assert warning in await publish(bank, FINAL)
+
+    await bulk.delete_draft(bank.session, await find(bank, "Revision"))
+    assert warning in await publish(bank, FINAL)
+
+
+@async_test
+async def test_an_unreadable_key_stops_practice_but_not_an_exam(classroom: Classroom) -> None:
+    bank, _secret = await fill_bank(classroom)
+    await publish(bank, FINAL)
+    await publish(bank, REVISION)
+    for title in ("Final", "Revision"):
+        quiz = (await find(bank, title)).record
+        keys = await load_records(bank.session, QuizAnswerKey, course=bank.course, assignment=quiz)
+        await delete_records(bank.session, [key.row for key in keys])
+    with pytest.raises(InvalidInputError, match="“Final” is not available"):
         await publish(bank, REVISION)
-        warning = "“Revision” has already revealed the answers to: “Capital of Peru?”."
-        assert warning in await publish(bank, FINAL)
-        plan = await load_plan(bank.session, bank.course)
-        await bulk.unpublish_item(bank.session, plan, await find(bank, "Revision"))
-        assert (await publish(bank, FINAL, later=True)).count(warning) == 1
-
-        practice = await find(bank, "Revision")
-        assert practice.quiz_draft is not None
-        await publish_quiz_draft(
-            bank,
-            practice.plan_id,
-            practice.quiz_draft.content,
-            publish_at=await bank.session.now_ms() + HOUR,
-            review=KeepSharedQuestions(),
-        )
-        assert warning in await publish(bank, FINAL)
-
-        await bulk.delete_draft(bank.session, await find(bank, "Revision"))
-        assert warning in await publish(bank, FINAL)
-
-    asyncio.run(run())
+    assert "“Revision” is not available" in await publish(bank, FINAL)
 
 
-def test_an_unreadable_key_stops_practice_but_not_an_exam(classroom: Classroom) -> None:
-    async def run() -> None:
-        bank, _secret = await fill_bank(classroom)
-        await publish(bank, FINAL)
-        await publish(bank, REVISION)
-        for title in ("Final", "Revision"):
-            quiz = (await find(bank, title)).record
-            keys = await load_records(bank.session, QuizAnswerKey, course=bank.course, assignment=quiz)
-            await delete_records(bank.session, [key.row for key in keys])
-        with pytest.raises(InvalidInputError, match="“Final” is not available"):
-            await publish(bank, REVISION)
-        assert "“Revision” is not available" in await publish(bank, FINAL)
+@async_test
+async def test_a_copied_course_is_protected_from_bulk_publishing_and_posting(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    bank, _secret = await fill_bank(classroom)
+    await publish(bank, REVISION)
+    await save_quiz_draft(bank, random_id(), FINAL)
+    preview = await copy.preview_copy(staff, course=bank.course, days=0)
+    course, _failures = await copy.copy_course(staff, plan=preview, content=Course("Other", "O", ""))
+    other = ItemBank(staff, course)
+    quizzes = [await find(other, "Revision"), await find(other, "Final")]
+    result = await bulk.publish_items(staff, await load_plan(staff, course), quizzes)
+    assert not result.failed
+    assert PERU.text in dict(result.notes)["Revision"]
+    assert await revealed(other) == {"Bamako"}
 
-    asyncio.run(run())
-
-
-def test_a_copied_course_is_protected_from_bulk_publishing_and_posting(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff = classroom.instructor
-        bank, _secret = await fill_bank(classroom)
-        await publish(bank, REVISION)
-        await save_quiz_draft(bank, random_id(), FINAL)
-        preview = await copy.preview_copy(staff, course=bank.course, days=0)
-        course, _failures = await copy.copy_course(staff, plan=preview, content=Course("Other", "O", ""))
-        other = ItemBank(staff, course)
-        quizzes = [await find(other, "Revision"), await find(other, "Final")]
-        result = await bulk.publish_items(staff, await load_plan(staff, course), quizzes)
-        assert not result.failed
-        assert PERU.text in dict(result.notes)["Revision"]
-        assert await revealed(other) == {"Bamako"}
-
-        slot = random_id()
-        await publish_quiz_draft(bank, slot, replace(REVISION, title="Posted"), review=KeepSharedQuestions())
-        assert PERU.text in await post_to_course(
-            staff, course=bank.course, item=slot, target=PostTarget(course)
-        )
-        assert await revealed(other, "Posted") == {"Bamako"}
-
-    asyncio.run(run())
+    slot = random_id()
+    await publish_quiz_draft(bank, slot, replace(REVISION, title="Posted"), review=KeepSharedQuestions())
+    assert PERU.text in await post_to_course(staff, course=bank.course, item=slot, target=PostTarget(course))
+    assert await revealed(other, "Posted") == {"Bamako"}
 
 
 @pytest.mark.slow

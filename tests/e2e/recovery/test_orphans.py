@@ -33,6 +33,7 @@ from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.files.images import png
 from tests.support.polling import eventually
 from tests.support.recovery.backups import repair_school
@@ -114,91 +115,80 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     assert [type(change.command) for change in await wait_for_lost_changes(staff, len(MANUAL))] == MANUAL
 
 
-def test_one_confirmation_restores_everything_once(recovered: Recovered) -> None:
+@async_test
+async def test_one_confirmation_restores_everything_once(recovered: Recovered) -> None:
     school, lost = recovered
 
-    async def scenario() -> None:
-        staff = await session_at(school, school.nodes[0])
-        own = await wait_for_lost_changes(staff)
-        assert GradeContent(1750, "Well argued") in [change.plaintext for change in own]
-        assert not await announcements.list_announcements(staff, lost.course), "nothing is replayed unasked"
-        await restore_question(school)
-        for _ in range(2):
-            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
-        await assert_restored(school, staff, lost)
-
-    asyncio.run(scenario())
+    staff = await session_at(school, school.nodes[0])
+    own = await wait_for_lost_changes(staff)
+    assert GradeContent(1750, "Well argued") in [change.plaintext for change in own]
+    assert not await announcements.list_announcements(staff, lost.course), "nothing is replayed unasked"
+    await restore_question(school)
+    for _ in range(2):
+        assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+    await assert_restored(school, staff, lost)
 
 
-def test_restore_resumes_after_a_rejection_and_a_node_restart(recovered: Recovered) -> None:
+@async_test
+async def test_restore_resumes_after_a_rejection_and_a_node_restart(recovered: Recovered) -> None:
     school, lost = recovered
 
-    async def scenario() -> None:
-        staff = await session_at(school, school.nodes[0])
-        own = await wait_for_lost_changes(staff)
-        await course.archive_course(staff, course=lost.course)
-        assert len(await restorer.restore_changes(staff, own[:2])) == 2
-        await course.archive_course(staff, course=lost.course, archived=False)
-        assert await restorer.restore_changes(staff, own[:1]) == {}
-        await restore_question(school)
-        school.nodes[0].stop()
-        await school.nodes[0].restart()
-        await wait_for_voters(school.nodes)
-        assert (
-            await restorer.restore_changes(
-                staff, await wait_for_lost_changes(staff, ORPHANS - 1), resubmission_s=WAIT_S
-            )
-            == {}
+    staff = await session_at(school, school.nodes[0])
+    own = await wait_for_lost_changes(staff)
+    await course.archive_course(staff, course=lost.course)
+    assert len(await restorer.restore_changes(staff, own[:2])) == 2
+    await course.archive_course(staff, course=lost.course, archived=False)
+    assert await restorer.restore_changes(staff, own[:1]) == {}
+    await restore_question(school)
+    school.nodes[0].stop()
+    await school.nodes[0].restart()
+    await wait_for_voters(school.nodes)
+    assert (
+        await restorer.restore_changes(
+            staff, await wait_for_lost_changes(staff, ORPHANS - 1), resubmission_s=WAIT_S
         )
-        await assert_restored(school, staff, lost)
+        == {}
+    )
+    await assert_restored(school, staff, lost)
 
-    asyncio.run(scenario())
 
-
-def test_lost_students_id_and_grade_go_to_no_new_account(recovered: Recovered) -> None:
+@async_test
+async def test_lost_students_id_and_grade_go_to_no_new_account(recovered: Recovered) -> None:
     school, lost = recovered
 
-    async def scenario() -> None:
-        machine = school.nodes[0]
-        staff, admin = (
-            await session_at(school, machine),
-            await session_at(school, machine, school.people[0].username),
-        )
-        other = await school.first_sign_in(machine, await people.add_person(admin, person=STUDENTS[2]))
-        await course.enrol(staff, course=lost.course, students=(other.person.number,))
-        grade = (await wait_for_lost_changes(staff))[-1]
-        assert isinstance(grade.command, GradeDraft)
-        assert grade.command.student != other.person.number
-        assert grade.plaintext == GradeContent(300, "Welcome")
-        await restorer.restore_changes(staff, [grade])
-        assert (await grading_row(staff, lost.old_assignment, STUDENTS[2].name)).grade is None
-        assert all(change.manual_reason for change in await wait_for_lost_changes(admin, 1))
-
-    asyncio.run(scenario())
+    machine = school.nodes[0]
+    staff, admin = (
+        await session_at(school, machine),
+        await session_at(school, machine, school.people[0].username),
+    )
+    other = await school.first_sign_in(machine, await people.add_person(admin, person=STUDENTS[2]))
+    await course.enrol(staff, course=lost.course, students=(other.person.number,))
+    grade = (await wait_for_lost_changes(staff))[-1]
+    assert isinstance(grade.command, GradeDraft)
+    assert grade.command.student != other.person.number
+    assert grade.plaintext == GradeContent(300, "Welcome")
+    await restorer.restore_changes(staff, [grade])
+    assert (await grading_row(staff, lost.old_assignment, STUDENTS[2].name)).grade is None
+    assert all(change.manual_reason for change in await wait_for_lost_changes(admin, 1))
 
 
-def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recovered) -> None:
+@async_test
+async def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recovered) -> None:
     school, _ = recovered
 
-    async def scenario() -> None:
-        machine = school.nodes[0]
-        staff, admin = (
-            await session_at(school, machine),
-            await session_at(school, machine, school.people[0].username),
-        )
-        student = (await session_at(school, machine, STUDENTS[0].username)).person.number
-        await wait_for_lost_changes(staff)
-        entries = tuple(row.position for row in await admin.query(list_name_entries, student))
-        await admin.send(Purge(entries, "Left", student), label="")
-        shown = str(
-            [
-                (change.summary, change.plaintext)
-                for change in (await lost_changes.load_lost_changes(staff)).own
-            ]
-        )
-        assert not [secret for secret in (STUDENTS[0].name, "Well argued", "Ill") if secret in shown]
-
-    asyncio.run(scenario())
+    machine = school.nodes[0]
+    staff, admin = (
+        await session_at(school, machine),
+        await session_at(school, machine, school.people[0].username),
+    )
+    student = (await session_at(school, machine, STUDENTS[0].username)).person.number
+    await wait_for_lost_changes(staff)
+    entries = tuple(row.position for row in await admin.query(list_name_entries, student))
+    await admin.send(Purge(entries, "Left", student), label="")
+    shown = str(
+        [(change.summary, change.plaintext) for change in (await lost_changes.load_lost_changes(staff)).own]
+    )
+    assert not [secret for secret in (STUDENTS[0].name, "Well argued", "Ill") if secret in shown]
 
 
 def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
@@ -231,53 +221,53 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     }
 
 
-def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_it(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with temporary_classroom(tmp_path, ("A", "B", "C"), students=2) as classroom:
-            school = classroom.school
-            a, b, c = school.nodes
-            for machine in school.nodes:
-                machine.stop()
-            images = [shutil.copytree(machine.data, machine.folder / "image") for machine in (a, b)]
-            await asyncio.gather(*(machine.restart() for machine in school.nodes))
-            await wait_for_voters(school.nodes)
-            staff = await session_at(school, c)
-            admin = await session_at(school, a, "ines")  # Its sequence numbers are rolled back too.
-            await people.add_person(admin, person=people.NewPerson("bystander", "Bystander"))
-            (bystander,) = await a.link.query(list_keys_by_username, "bystander")
-            await announcements.publish(staff, course=classroom.course, content=Announcement("Only on C", ""))
-            await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))
-            for machine in school.nodes:
-                machine.stop()
-            for machine, image in zip((a, b), images, strict=True):
-                shutil.rmtree(machine.data)
-                image.rename(machine.data)
-                await machine.restart()
-            await wait_for_voters((a, b))
-            lost = await write_sample_changes(classroom)
-            (newcomer,) = await a.link.query(list_keys_by_username, STUDENTS[2].username)
-            assert newcomer.person == bystander.person, "both histories gave out the same ID"
-            await c.restart()
+@async_test
+async def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_it(
+    tmp_path: Path,
+) -> None:
+    async with temporary_classroom(tmp_path, ("A", "B", "C"), students=2) as classroom:
+        school = classroom.school
+        a, b, c = school.nodes
+        for machine in school.nodes:
+            machine.stop()
+        images = [shutil.copytree(machine.data, machine.folder / "image") for machine in (a, b)]
+        await asyncio.gather(*(machine.restart() for machine in school.nodes))
+        await wait_for_voters(school.nodes)
+        staff = await session_at(school, c)
+        admin = await session_at(school, a, "ines")  # Its sequence numbers are rolled back too.
+        await people.add_person(admin, person=people.NewPerson("bystander", "Bystander"))
+        (bystander,) = await a.link.query(list_keys_by_username, "bystander")
+        await announcements.publish(staff, course=classroom.course, content=Announcement("Only on C", ""))
+        await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))
+        for machine in school.nodes:
+            machine.stop()
+        for machine, image in zip((a, b), images, strict=True):
+            shutil.rmtree(machine.data)
+            image.rename(machine.data)
+            await machine.restart()
+        await wait_for_voters((a, b))
+        lost = await write_sample_changes(classroom)
+        (newcomer,) = await a.link.query(list_keys_by_username, STUDENTS[2].username)
+        assert newcomer.person == bystander.person, "both histories gave out the same ID"
+        await c.restart()
 
-            async def rollback_detected() -> bool:
-                forgotten = (await c.status()).majority_rollback
-                return forgotten is not None and forgotten.is_local
+        async def rollback_detected() -> bool:
+            forgotten = (await c.status()).majority_rollback
+            return forgotten is not None and forgotten.is_local
 
-            await eventually(rollback_detected)
-            waiting = Announcement("Never committed", "")
-            assert (await announcements.publish(staff, course=classroom.course, content=waiting)).is_pending
-            keys = RepairKeys("", "ines", classroom.passphrase("ines"))
-            await repair_school(c.link, keys, choose=lambda history: history.submissions == 0)
-            own = await wait_for_lost_changes(staff)
-            await restore_question(school)
-            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
-            await assert_restored(school, staff, lost)
-            titles = {
-                row.content.title for row in await announcements.list_announcements(staff, classroom.course)
-            }
-            rows = (await load_grading_list(staff, assignment=classroom.assignment)).rows
-            assert "Bystander" not in [row.name for row in rows], "the newcomer's place and grade went astray"
-            assert titles == {"Only on C", "Never committed", "Trip"}
-            await wait_for_lost_changes(classroom.instructor, len(MANUAL))
-
-    asyncio.run(scenario())
+        await eventually(rollback_detected)
+        waiting = Announcement("Never committed", "")
+        assert (await announcements.publish(staff, course=classroom.course, content=waiting)).is_pending
+        keys = RepairKeys("", "ines", classroom.passphrase("ines"))
+        await repair_school(c.link, keys, choose=lambda history: history.submissions == 0)
+        own = await wait_for_lost_changes(staff)
+        await restore_question(school)
+        assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+        await assert_restored(school, staff, lost)
+        titles = {
+            row.content.title for row in await announcements.list_announcements(staff, classroom.course)
+        }
+        rows = (await load_grading_list(staff, assignment=classroom.assignment)).rows
+        assert "Bystander" not in [row.name for row in rows], "the newcomer's place and grade went astray"
+        assert titles == {"Only on C", "Never committed", "Trip"}
+        await wait_for_lost_changes(classroom.instructor, len(MANUAL))

@@ -1,6 +1,5 @@
 """Class teachers, the records keeper, transcripts and corrected dates, with real keys."""
 
-import asyncio
 import io
 import zipfile
 from datetime import timedelta
@@ -40,6 +39,7 @@ from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, add_instructor, play
+from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.grades.gradebook import set_scheme
 from tests.support.grades.report_cards import add_tutor_group, release_all
@@ -86,53 +86,49 @@ def test_a_keeper_who_is_named_later_gets_a_leavers_transcript(classroom: Classr
     play(classroom, scenario)
 
 
-def test_only_the_current_class_teachers_and_keeper_hold_a_classs_key(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        admin = classroom.admin
-        omar = classroom.instructor
-        ana = await add_instructor(classroom, "Ana")
-        kit = kit_of(classroom)
-        await set_records_keeper(admin, person=ana.person.number)
-        cohort = await save_cohort(admin, title="7A", added=[classroom.students[0].person.number])
-        group = await set_class_teachers(admin, cohort=cohort, teachers=[omar.person.number])
-        assert await set_class_teachers(admin, cohort=cohort, teachers=[omar.person.number]) == group
-        await rename_class_page(admin, cohort=cohort, title="7 Blue")
-        page = await get_course(classroom.students[0], group)
-        assert (page.is_class_page, page.content.title) == (True, "7 Blue")
+@async_test
+async def test_only_the_current_class_teachers_and_keeper_hold_a_classs_key(classroom: Classroom) -> None:
+    admin = classroom.admin
+    omar = classroom.instructor
+    ana = await add_instructor(classroom, "Ana")
+    kit = kit_of(classroom)
+    await set_records_keeper(admin, person=ana.person.number)
+    cohort = await save_cohort(admin, title="7A", added=[classroom.students[0].person.number])
+    group = await set_class_teachers(admin, cohort=cohort, teachers=[omar.person.number])
+    assert await set_class_teachers(admin, cohort=cohort, teachers=[omar.person.number]) == group
+    await rename_class_page(admin, cohort=cohort, title="7 Blue")
+    page = await get_course(classroom.students[0], group)
+    assert (page.is_class_page, page.content.title) == (True, "7 Blue")
 
-        async def holders() -> list[str]:
-            people = (admin, omar, ana)
-            return [each.person.username for each in people if await can_open_keys(each, course=group)]
+    async def holders() -> list[str]:
+        people = (admin, omar, ana)
+        return [each.person.username for each in people if await can_open_keys(each, course=group)]
 
-        assert await holders() == ["omar", "ana"]
-        assert [row.person for row in await admin.query(list_class_teachers)] == [omar.person.number]
-        await set_records_keeper(admin, person=omar.person.number, recovery_key=kit)
-        assert await holders() == ["omar"]
-        await set_records_keeper(admin, person=admin.person.number, recovery_key=kit)
-        assert await holders() == ["ines", "omar"], "he is still the class teacher"
-        await set_class_teachers(admin, cohort=cohort, teachers=[ana.person.number])
-        assert await holders() == ["ines", "ana"]
-
-    asyncio.run(scenario())
+    assert await holders() == ["omar", "ana"]
+    assert [row.person for row in await admin.query(list_class_teachers)] == [omar.person.number]
+    await set_records_keeper(admin, person=omar.person.number, recovery_key=kit)
+    assert await holders() == ["omar"]
+    await set_records_keeper(admin, person=admin.person.number, recovery_key=kit)
+    assert await holders() == ["ines", "omar"], "he is still the class teacher"
+    await set_class_teachers(admin, cohort=cohort, teachers=[ana.person.number])
+    assert await holders() == ["ines", "ana"]
 
 
-def test_corrected_days_read_back_as_they_were_entered(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        omar = classroom.instructor
-        where = {"owner": classroom.course, "student": classroom.students[0].person.number}
-        today = await school_today(omar)
-        first, left, back = (today - timedelta(days) for days in (30, 20, 10))
-        await correct_dates(omar, days=[(first, left), (back, None)], **where)
-        for days, message in (
-            ([(first, back), (left, None)], "overlap"),
-            ([(left, first), (back, None)], "before its first day"),
-            ([(today + timedelta(2), None)], "future"),
-        ):
-            with pytest.raises(InvalidInputError, match=message):
-                await correct_dates(omar, days=days, **where)
-        assert (await load_dated_members(omar, classroom.course))[0].days == [(first, left), (back, None)]
-
-    asyncio.run(scenario())
+@async_test
+async def test_corrected_days_read_back_as_they_were_entered(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    where = {"owner": classroom.course, "student": classroom.students[0].person.number}
+    today = await school_today(omar)
+    first, left, back = (today - timedelta(days) for days in (30, 20, 10))
+    await correct_dates(omar, days=[(first, left), (back, None)], **where)
+    for days, message in (
+        ([(first, back), (left, None)], "overlap"),
+        ([(left, first), (back, None)], "before its first day"),
+        ([(today + timedelta(2), None)], "future"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            await correct_dates(omar, days=days, **where)
+    assert (await load_dated_members(omar, classroom.course))[0].days == [(first, left), (back, None)]
 
 
 def test_after_a_change_of_class_the_card_says_which_days_its_attendance_covers(classroom: Classroom) -> None:

@@ -1,6 +1,5 @@
 """Term grades and report cards on a real node. Omar teaches a subject, and Tom is the class teacher."""
 
-import asyncio
 import hashlib
 import io
 from contextlib import closing
@@ -57,6 +56,7 @@ from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.report_cards.year import Year, play
+from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.grades.gradebook import add_column, paste, release, set_scheme
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
@@ -412,44 +412,42 @@ def test_typed_comments_survive_and_rival_ones_are_shown(classroom: Classroom) -
 
 
 @pytest.mark.slow
-def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Classroom) -> None:
-    async def scenario() -> None:
-        omar = lab.instructor
-        mia = lab.students[0]
-        ines = lab.admin
-        await staff.set_staff(omar, course=lab.course, people=(omar.person.number, ines.person.number))
-        year = Year(lab, ines, await add_tutor_group(ines, ines, [mia]), await define_terms(ines))
-        for node in lab.school.nodes[1:]:
-            node.kill()
+@async_test
+async def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Classroom) -> None:
+    omar = lab.instructor
+    mia = lab.students[0]
+    ines = lab.admin
+    await staff.set_staff(omar, course=lab.course, people=(omar.person.number, ines.person.number))
+    year = Year(lab, ines, await add_tutor_group(ines, ines, [mia]), await define_terms(ines))
+    for node in lab.school.nodes[1:]:
+        node.kill()
 
-        async def is_offline() -> bool:
-            return not (await omar.status()).quorum
+    async def is_offline() -> bool:
+        return not (await omar.status()).quorum
 
-        await eventually(is_offline)
-        for teacher, grade in ((omar, "B"), (ines, "A")):
-            await issue_all(teacher, lab.course, year.term, {mia: ReportText(grade, "")})
-        assert (await year.states())[0] is IssueState.WAITING
-        cards = await year.cards()
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await signing.sign_cards(ines, cards, cards.lines)
-        await lab.school.nodes[1].restart()
+    await eventually(is_offline)
+    for teacher, grade in ((omar, "B"), (ines, "A")):
+        await issue_all(teacher, lab.course, year.term, {mia: ReportText(grade, "")})
+    assert (await year.states())[0] is IssueState.WAITING
+    cards = await year.cards()
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await signing.sign_cards(ines, cards, cards.lines)
+    await lab.school.nodes[1].restart()
 
-        async def has_synced() -> bool:
-            return not (await omar.uncommitted_ids() or await ines.uncommitted_ids())
+    async def has_synced() -> bool:
+        return not (await omar.uncommitted_ids() or await ines.uncommitted_ids())
 
-        await eventually(has_synced)
-        for teacher in (ines, omar):
-            sheet = await year.grades(teacher)
-            line = sheet.lines[0]
-            assert sheet.state(line) is IssueState.CONFLICT
-            assert {record.content.override for record in (line.issued, line.replaced) if record} == {
-                "A",
-                "B",
-            }
-        await issuing.issue_reports(omar, sheet, [line])
-        assert (await year.states())[0] is IssueState.ISSUED
-
-    asyncio.run(scenario())
+    await eventually(has_synced)
+    for teacher in (ines, omar):
+        sheet = await year.grades(teacher)
+        line = sheet.lines[0]
+        assert sheet.state(line) is IssueState.CONFLICT
+        assert {record.content.override for record in (line.issued, line.replaced) if record} == {
+            "A",
+            "B",
+        }
+    await issuing.issue_reports(omar, sheet, [line])
+    assert (await year.states())[0] is IssueState.ISSUED
 
 
 @pytest.mark.slow

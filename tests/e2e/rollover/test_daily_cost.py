@@ -1,6 +1,5 @@
 """Daily tasks read no work of finished years. Costs are counted in queries, rows and SQLite steps."""
 
-import asyncio
 import sqlite3
 from collections import Counter
 from contextlib import closing
@@ -23,6 +22,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.my_submissions import load_submission_history
 from lms_desktop.school.years import CURRENT_COURSES
 from tests.bench.school_year.aged import AgedBuilder, AgedSize, new_school
+from tests.support.async_tests import async_test
 
 SIZE = AgedSize(students=4, courses=1, weeks=12, padding=0)
 MAX_STEPS_PER_PAST_COURSE = 100
@@ -76,21 +76,19 @@ async def count_costs(school: AgedBuilder, username: str) -> dict[str, Counter[s
     return costs
 
 
-def test_daily_tasks_read_no_work_of_a_finished_year(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with new_school(tmp_path, SIZE) as school:
-            await school.teach_year(1)
-            first = {name: await count_costs(school, name) for name in ("student0", "teacher", "admin")}
-            await school.teach_year(0)
-            second = {name: await count_costs(school, name) for name in first}
-        grown = []
-        for username, costs in second.items():
-            for name, cost in costs.items():
-                growth = cost - first[username].get(name, Counter())
-                allowed_steps = MAX_STEPS_PER_PAST_COURSE * cost["calls"] * (3 if name in KEY_CHECKS else 1)
-                has_more_rows = growth["rows"] and name not in ("list_years", "list_past_courses")
-                if growth["calls"] or has_more_rows or growth["steps"] > allowed_steps:
-                    grown.append(f"{username}: {name} grew by {dict(growth)} to {dict(cost)}")
-        assert not grown, "\n".join(grown)
-
-    asyncio.run(scenario())
+@async_test
+async def test_daily_tasks_read_no_work_of_a_finished_year(tmp_path: Path) -> None:
+    async with new_school(tmp_path, SIZE) as school:
+        await school.teach_year(1)
+        first = {name: await count_costs(school, name) for name in ("student0", "teacher", "admin")}
+        await school.teach_year(0)
+        second = {name: await count_costs(school, name) for name in first}
+    grown = []
+    for username, costs in second.items():
+        for name, cost in costs.items():
+            growth = cost - first[username].get(name, Counter())
+            allowed_steps = MAX_STEPS_PER_PAST_COURSE * cost["calls"] * (3 if name in KEY_CHECKS else 1)
+            has_more_rows = growth["rows"] and name not in ("list_years", "list_past_courses")
+            if growth["calls"] or has_more_rows or growth["steps"] > allowed_steps:
+                grown.append(f"{username}: {name} grew by {dict(growth)} to {dict(cost)}")
+    assert not grown, "\n".join(grown)

@@ -28,6 +28,7 @@ from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment, sign_in, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.recovery.backups import repair_school
 from tests.support.timeouts import WAIT_S
@@ -59,65 +60,61 @@ async def run_verify(lab: Classroom, receipt: ArrivalReceipt | FileReceipt, file
     return await asyncio.to_thread(verify.main, arguments)
 
 
-def test_work_keeps_its_time_through_a_power_cut_a_retry_and_closing(
+@async_test
+async def test_work_keeps_its_time_through_a_power_cut_a_retry_and_closing(
     lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def run() -> None:
-        (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
-        arrival = await submit_at_night(lab, essay)
-        gateway.kill()
-        assert await run_verify(lab, arrival, essay) == verify.EXIT_VALID
-        assert "waiting to sync" in capsys.readouterr().out
-        await asyncio.gather(a.restart(), b.restart())
-        closing = await lab.instructor.send(AssignmentClose(lab.assignment, True), label="")
-        await lab.instructor.wait_for_state(closing.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
-        await gateway.restart()
-        (item,) = await student.outbox()
-        retried = await student.link.call(Submit(arrival.envelope, item.manifest, item.label))
-        assert retried.arrival == arrival.proof
+    (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
+    arrival = await submit_at_night(lab, essay)
+    gateway.kill()
+    assert await run_verify(lab, arrival, essay) == verify.EXIT_VALID
+    assert "waiting to sync" in capsys.readouterr().out
+    await asyncio.gather(a.restart(), b.restart())
+    closing = await lab.instructor.send(AssignmentClose(lab.assignment, True), label="")
+    await lab.instructor.wait_for_state(closing.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+    await gateway.restart()
+    (item,) = await student.outbox()
+    retried = await student.link.call(Submit(arrival.envelope, item.manifest, item.label))
+    assert retried.arrival == arrival.proof
 
-        await assert_submitted_once(lab, student, lab.assignment, item, essay)
-        assert "at the gateway" in capsys.readouterr().out
-        version = await only_version(lab)
-        receipt = FileReceipt.parse((await receipts.load_receipt(student, version=version)).raw).signed
-        assert version.timestamp == receipt.arrived == arrival.time < receipt.timestamp
-        assert receipt.code == arrival.code
-
-    asyncio.run(run())
+    await assert_submitted_once(lab, student, lab.assignment, item, essay)
+    assert "at the gateway" in capsys.readouterr().out
+    version = await only_version(lab)
+    receipt = FileReceipt.parse((await receipts.load_receipt(student, version=version)).raw).signed
+    assert version.timestamp == receipt.arrived == arrival.time < receipt.timestamp
+    assert receipt.code == arrival.code
 
 
-def test_waiting_work_keeps_its_time_through_disaster_recovery(lab: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
-        admin = await sign_in(lab.school, "ines", lab.school.nodes[-1])
+@async_test
+async def test_waiting_work_keeps_its_time_through_disaster_recovery(lab: Classroom, tmp_path: Path) -> None:
+    arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
+    admin = await sign_in(lab.school, "ines", lab.school.nodes[-1])
 
-        async def is_stranded() -> bool:
-            return (await admin.status()).quorum_shortfall is not None
+    async def is_stranded() -> bool:
+        return (await admin.status()).quorum_shortfall is not None
 
-        await eventually(is_stranded)
-        await repair_school(admin.link, RepairKeys("", "ines", lab.passphrase("ines")))
-        assert (await only_version(lab)).timestamp == arrival.time
-
-    asyncio.run(run())
+    await eventually(is_stranded)
+    await repair_school(admin.link, RepairKeys("", "ines", lab.passphrase("ines")))
+    assert (await only_version(lab)).timestamp == arrival.time
 
 
-def test_only_complete_remote_work_at_the_gateway_gets_a_proof(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        student, essay = classroom.students[0], pdfs.sample(tmp_path)
-        with pytest.raises(NodeRequestError, match="not accepting work from home"):
-            await submit_from_home(student, classroom.assignment, essay)
-        command = parse_submission((await submit_at_night(classroom, essay)).envelope)
-        assert command is not None
-        assert (await submit_file(student, classroom.assignment, essay)).arrival is None
+@async_test
+async def test_only_complete_remote_work_at_the_gateway_gets_a_proof(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    student, essay = classroom.students[0], pdfs.sample(tmp_path)
+    with pytest.raises(NodeRequestError, match="not accepting work from home"):
+        await submit_from_home(student, classroom.assignment, essay)
+    command = parse_submission((await submit_at_night(classroom, essay)).envelope)
+    assert command is not None
+    assert (await submit_file(student, classroom.assignment, essay)).arrival is None
 
-        manifest = Manifest(10, 1 << 20, (chunk_hash(b"never sent"),)).encode()
-        await student.link.call(PutManifest(manifest))
-        partial = replace(command, manifest=manifest_hash(manifest))
-        envelope = student.sign(student.keys, student.new_command_id(), partial)
-        with pytest.raises(NodeRequestError, match="only partly saved"):
-            await student.enqueue(envelope, partial.manifest, "")
-
-    asyncio.run(run())
+    manifest = Manifest(10, 1 << 20, (chunk_hash(b"never sent"),)).encode()
+    await student.link.call(PutManifest(manifest))
+    partial = replace(command, manifest=manifest_hash(manifest))
+    envelope = student.sign(student.keys, student.new_command_id(), partial)
+    with pytest.raises(NodeRequestError, match="only partly saved"):
+        await student.enqueue(envelope, partial.manifest, "")
 
 
 async def submit_altered(student: Session, arrival: ArrivalReceipt, **changes: object) -> OutboxItem:
@@ -128,154 +125,140 @@ async def submit_altered(student: Session, arrival: ArrivalReceipt, **changes: o
     return await student.enqueue(envelope, command.manifest, "")
 
 
-def test_work_that_would_be_rejected_gets_no_proof(lab: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        student = lab.students[0]
-        other = await new_assignment(lab)
-        arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
-        (waiting,) = await student.outbox()
-        for changes, outcome in (
-            ({"size": MAX_SUBMISSION_BYTES}, Outcome.SUBMISSION_TOO_LARGE),
-            ({"assignment": 999}, Outcome.UNKNOWN_ASSIGNMENT),
-            # The ledger rejects this one only once the waiting submission has committed.
-            ({"assignment": other, "replaces": derive_record_id(*waiting.key)}, Outcome.UNKNOWN_SUBMISSION),
-        ):
-            with pytest.raises(NodeRequestError, match=re.escape(outcome_message(outcome))):
-                await submit_altered(student, arrival, **changes)
-        assert [item.key for item in await student.outbox()] == [waiting.key]
-        assert not await student.query(list_submission_versions, lab.assignment, student.person.number)
-
-    asyncio.run(run())
+@async_test
+async def test_work_that_would_be_rejected_gets_no_proof(lab: Classroom, tmp_path: Path) -> None:
+    student = lab.students[0]
+    other = await new_assignment(lab)
+    arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
+    (waiting,) = await student.outbox()
+    for changes, outcome in (
+        ({"size": MAX_SUBMISSION_BYTES}, Outcome.SUBMISSION_TOO_LARGE),
+        ({"assignment": 999}, Outcome.UNKNOWN_ASSIGNMENT),
+        # The ledger rejects this one only once the waiting submission has committed.
+        ({"assignment": other, "replaces": derive_record_id(*waiting.key)}, Outcome.UNKNOWN_SUBMISSION),
+    ):
+        with pytest.raises(NodeRequestError, match=re.escape(outcome_message(outcome))):
+            await submit_altered(student, arrival, **changes)
+    assert [item.key for item in await student.outbox()] == [waiting.key]
+    assert not await student.query(list_submission_versions, lab.assignment, student.person.number)
 
 
-def test_verify_names_a_rejection_that_followed_the_receipt(
+@async_test
+async def test_verify_names_a_rejection_that_followed_the_receipt(
     lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def run() -> None:
-        (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
-        arrival = await submit_at_night(lab, essay)
-        (item,) = await student.outbox()
-        gateway.kill()
-        await asyncio.gather(a.restart(), b.restart())
-        archiving = await lab.instructor.send(AssignmentArchive(lab.assignment, True), label="Archive")
-        await lab.instructor.wait_for_state(archiving.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
-        await gateway.restart()
-        await student.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+    (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
+    arrival = await submit_at_night(lab, essay)
+    (item,) = await student.outbox()
+    gateway.kill()
+    await asyncio.gather(a.restart(), b.restart())
+    archiving = await lab.instructor.send(AssignmentArchive(lab.assignment, True), label="Archive")
+    await lab.instructor.wait_for_state(archiving.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+    await gateway.restart()
+    await student.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
 
-        async def assert_rejected() -> None:
-            assert await run_verify(lab, arrival, essay) == verify.EXIT_INVALID
-            output = capsys.readouterr().out
-            assert outcome_message(Outcome.ASSIGNMENT_ARCHIVED) in output
-            assert "is valid" not in output
-
-        await assert_rejected()
-        gateway.stop()
-        await assert_rejected()
-
-    asyncio.run(run())
-
-
-def test_verify_says_that_waiting_work_was_cancelled(
-    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    async def run() -> None:
-        student, essay = lab.students[0], pdfs.sample(tmp_path)
-        arrival = await submit_at_night(lab, essay)
-        (item,) = await student.outbox()
-        await student.cancel(item)
-        await asyncio.gather(*(node.restart() for node in lab.school.nodes[:-1]))
-        await eventually(lambda: student.link.call(GetCommandResult(*item.key)))
+    async def assert_rejected() -> None:
         assert await run_verify(lab, arrival, essay) == verify.EXIT_INVALID
-        assert "cancelled this submission" in capsys.readouterr().out
+        output = capsys.readouterr().out
+        assert outcome_message(Outcome.ASSIGNMENT_ARCHIVED) in output
+        assert "is valid" not in output
 
-    asyncio.run(run())
+    await assert_rejected()
+    gateway.stop()
+    await assert_rejected()
 
 
-def test_verify_says_that_a_version_no_longer_counts(
+@async_test
+async def test_verify_says_that_waiting_work_was_cancelled(
+    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    student, essay = lab.students[0], pdfs.sample(tmp_path)
+    arrival = await submit_at_night(lab, essay)
+    (item,) = await student.outbox()
+    await student.cancel(item)
+    await asyncio.gather(*(node.restart() for node in lab.school.nodes[:-1]))
+    await eventually(lambda: student.link.call(GetCommandResult(*item.key)))
+    assert await run_verify(lab, arrival, essay) == verify.EXIT_INVALID
+    assert "cancelled this submission" in capsys.readouterr().out
+
+
+@async_test
+async def test_verify_says_that_a_version_no_longer_counts(
     classroom: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def run() -> None:
-        student, essay = classroom.students[0], pdfs.sample(tmp_path)
-        arrival = await submit_at_night(classroom, essay)
-        first = await only_version(classroom)
-        await run_verify(classroom, arrival, essay)
-        assert "version" not in capsys.readouterr().out
+    student, essay = classroom.students[0], pdfs.sample(tmp_path)
+    arrival = await submit_at_night(classroom, essay)
+    first = await only_version(classroom)
+    await run_verify(classroom, arrival, essay)
+    assert "version" not in capsys.readouterr().out
 
-        await submit_file(student, classroom.assignment, essay)
-        for receipt in (
-            arrival,
-            FileReceipt.parse((await receipts.load_receipt(student, version=first)).raw),
-        ):
-            assert await run_verify(classroom, receipt, essay) == verify.EXIT_VALID
-            assert "not the student's current version" in capsys.readouterr().out
-
-    asyncio.run(run())
+    await submit_file(student, classroom.assignment, essay)
+    for receipt in (
+        arrival,
+        FileReceipt.parse((await receipts.load_receipt(student, version=first)).raw),
+    ):
+        assert await run_verify(classroom, receipt, essay) == verify.EXIT_VALID
+        assert "not the student's current version" in capsys.readouterr().out
 
 
-def test_verify_rejects_altered_arrival_receipts(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        essay, improved = pdfs.sample(tmp_path), pdfs.unique(tmp_path, "improved.pdf", 3)
-        first, second = [await submit_at_night(classroom, path) for path in (essay, improved)]
-        proof, student = ArrivalProof.parse(second.proof), classroom.students[0]
-        scope = second.cluster_id + envelope_hash(second.envelope)
-        self_signed = ArrivalProof(student.person.number, first.time).sign(scope, student.keys.signing)
-        assert await run_verify(classroom, second, improved) == verify.EXIT_VALID
-        for forged in (
-            first,
-            replace(first, files=second.files, nonce=second.nonce),
-            replace(second, proof=first.proof),
-            replace(second, proof=proof.signature + encode(replace(proof, time=first.time))),
-            replace(second, proof=self_signed.raw),
-        ):
-            assert await run_verify(classroom, forged, improved) == verify.EXIT_INVALID
-
-    asyncio.run(run())
+@async_test
+async def test_verify_rejects_altered_arrival_receipts(classroom: Classroom, tmp_path: Path) -> None:
+    essay, improved = pdfs.sample(tmp_path), pdfs.unique(tmp_path, "improved.pdf", 3)
+    first, second = [await submit_at_night(classroom, path) for path in (essay, improved)]
+    proof, student = ArrivalProof.parse(second.proof), classroom.students[0]
+    scope = second.cluster_id + envelope_hash(second.envelope)
+    self_signed = ArrivalProof(student.person.number, first.time).sign(scope, student.keys.signing)
+    assert await run_verify(classroom, second, improved) == verify.EXIT_VALID
+    for forged in (
+        first,
+        replace(first, files=second.files, nonce=second.nonce),
+        replace(second, proof=first.proof),
+        replace(second, proof=proof.signature + encode(replace(proof, time=first.time))),
+        replace(second, proof=self_signed.raw),
+    ):
+        assert await run_verify(classroom, forged, improved) == verify.EXIT_INVALID
 
 
-def test_outdated_computer_calls_no_receipt_forged(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        student, essay = classroom.students[0], pdfs.sample(tmp_path)
-        receipt = await submit_at_night(classroom, essay)
-        envelope, command = Envelope.parse(receipt.envelope), parse_submission(receipt.envelope)
-        assert command is not None
-        classroom.school.nodes[-1].stop()
-        newer_format = replace(envelope, body=encode((*astuple(command), "added")))
-        for unsigned, signer, status in (
-            (newer_format, student, verify.EXIT_UNVERIFIABLE),
-            (newer_format, classroom.instructor, verify.EXIT_INVALID),
-            (replace(envelope, author=999), student, verify.EXIT_UNVERIFIABLE),
-        ):
-            raw = unsigned.sign(receipt.cluster_id, signer.keys.signing).raw
-            assert await run_verify(classroom, replace(receipt, envelope=raw), essay) == status
-
-    asyncio.run(run())
+@async_test
+async def test_outdated_computer_calls_no_receipt_forged(classroom: Classroom, tmp_path: Path) -> None:
+    student, essay = classroom.students[0], pdfs.sample(tmp_path)
+    receipt = await submit_at_night(classroom, essay)
+    envelope, command = Envelope.parse(receipt.envelope), parse_submission(receipt.envelope)
+    assert command is not None
+    classroom.school.nodes[-1].stop()
+    newer_format = replace(envelope, body=encode((*astuple(command), "added")))
+    for unsigned, signer, status in (
+        (newer_format, student, verify.EXIT_UNVERIFIABLE),
+        (newer_format, classroom.instructor, verify.EXIT_INVALID),
+        (replace(envelope, author=999), student, verify.EXIT_UNVERIFIABLE),
+    ):
+        raw = unsigned.sign(receipt.cluster_id, signer.keys.signing).raw
+        assert await run_verify(classroom, replace(receipt, envelope=raw), essay) == status
 
 
-def test_the_gateway_judges_dates_by_its_clock_while_nothing_commits(
+@async_test
+async def test_the_gateway_judges_dates_by_its_clock_while_nothing_commits(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        staff, student, essay = classroom.instructor, classroom.students[0], pdfs.sample(tmp_path)
-        await designate_gateway(classroom.admin, student)
+    staff, student, essay = classroom.instructor, classroom.students[0], pdfs.sample(tmp_path)
+    await designate_gateway(classroom.admin, student)
 
-        async def publish(due: int, **dates: int) -> int:
-            content = Assignment("Report", "", None, due, staff.zone, 1_000)
-            return (
-                await add_assignment(staff, course=classroom.course, content=replace(content, **dates))
-            ).record_id
+    async def publish(due: int, **dates: int) -> int:
+        content = Assignment("Report", "", None, due, staff.zone, 1_000)
+        return (
+            await add_assignment(staff, course=classroom.course, content=replace(content, **dates))
+        ).record_id
 
-        now = await staff.now_ms()
-        closed = await publish(now - HOUR, closes=now - HOUR)
-        with pytest.raises(NodeRequestError, match="closed"):
-            await submit_from_home(student, closed, essay)
+    now = await staff.now_ms()
+    closed = await publish(now - HOUR, closes=now - HOUR)
+    with pytest.raises(NodeRequestError, match="closed"):
+        await submit_from_home(student, closed, essay)
 
-        opens = await staff.now_ms() + 1_000
-        opening = await publish(now + HOUR, opens=opens)
+    opens = await staff.now_ms() + 1_000
+    opening = await publish(now + HOUR, opens=opens)
 
-        async def has_opened() -> bool:
-            return await student.now_ms() > opens
+    async def has_opened() -> bool:
+        return await student.now_ms() > opens
 
-        await eventually(has_opened)
-        assert (await submit_from_home(student, opening, essay)).arrival is not None
-
-    asyncio.run(run())
+    await eventually(has_opened)
+    assert (await submit_from_home(student, opening, essay)).arrival is not None

@@ -1,6 +1,5 @@
 """Partners' grades. The model-based test also covers backups, passphrase resets and course copies."""
 
-import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from lms_desktop.client.submissions.student_assignment import load_released_anno
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.school.courses.assignments import GradingType
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.grades.partners import PairWork, submit_pair_work
 from tests.support.grades.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, WEAK, apply_items
 from tests.support.recovery.orphans import abandoned_history, session_at, wait_for_lost_changes
@@ -44,147 +44,131 @@ async def name_and_grade(room: Classroom) -> PairWork:
     return work
 
 
-def test_a_copy_follows_the_grade_until_staff_edit_it(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        assert await work.partner_points() is None
-        await work.confirm()
+@async_test
+async def test_a_copy_follows_the_grade_until_staff_edit_it(room: Classroom) -> None:
+    work = await name_and_grade(room)
+    assert await work.partner_points() is None
+    await work.confirm()
+    assert await work.partner_points() == 800
+    await remove_partner(work.staff, await work.row(work.submitter), work.partner)
+    assert await work.partner_points() is None
+    await work.confirm()
+    await work.grade(work.submitter, 900)
+    assert await work.partner_points() == 900
+    await work.grade(work.partner, 800)
+    await work.grade(work.submitter, 1_000)
+    await work.release()
+    assert await work.partner_points() == 800
+
+
+@async_test
+async def test_a_separate_grade_is_kept_even_if_it_becomes_a_zero(room: Classroom) -> None:
+    work = await name_and_grade(room)
+    await work.grade(work.partner, 300)
+    await work.confirm()
+    assert await work.partner_points() == 300
+    await work.grade(work.partner, 0)
+    assert await work.partner_points() == 0
+
+
+@async_test
+async def test_a_grade_that_is_no_longer_valid_is_not_copied(room: Classroom) -> None:
+    work = await name_and_grade(room)
+    row = await get_assignment(work.staff, work.assignment)
+    content = replace(row.content, grading=GradingType.COMPLETION)
+    await edit_assignment(work.staff, assignment=row.assignment, replaces=row.revision, content=content)
+    await work.confirm()
+    await preview_release(work.staff, assignment=work.assignment)
+    assert await work.partner_points() is None
+
+
+@async_test
+async def test_a_partner_cannot_open_the_work_and_each_erasure_is_separate(room: Classroom) -> None:
+    work = await name_and_grade(room)
+    await work.confirm()
+    (version,) = (await work.row(work.submitter)).versions
+    with pytest.raises(CannotDecryptError):
+        await open_own_submission(room.students[1], version=version)
+    for student, points in ((work.submitter, 800), (work.partner, None)):
+        content = await find_personal_content(room.admin, person=student)
+        await erase(room.admin, entries=content.own, reason="Request", person=student)
+        await preview_release(work.staff, assignment=work.assignment)
+        assert await work.partner_points() == points
+
+
+@async_test
+async def test_a_confirmation_and_its_copy_are_restored_after_a_recovery(tmp_path: Path) -> None:
+    async with temporary_classroom(tmp_path, students=2) as room:
+        async with abandoned_history(room):
+            work = await name_and_grade(room)
+            await work.confirm()
+        work.staff = await session_at(room.school, room.school.nodes[0])
+        lost = await wait_for_lost_changes(work.staff, 4)
+        assert await restore_changes(work.staff, lost, resubmission_s=WAIT_S) == {}
         assert await work.partner_points() == 800
-        await remove_partner(work.staff, await work.row(work.submitter), work.partner)
-        assert await work.partner_points() is None
-        await work.confirm()
+        mia = room.students[0]
+        assert await restore_changes(mia, await wait_for_lost_changes(mia, 1)) == {}
         await work.grade(work.submitter, 900)
         assert await work.partner_points() == 900
-        await work.grade(work.partner, 800)
-        await work.grade(work.submitter, 1_000)
-        await work.release()
-        assert await work.partner_points() == 800
-
-    asyncio.run(scenario())
 
 
-def test_a_separate_grade_is_kept_even_if_it_becomes_a_zero(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        await work.grade(work.partner, 300)
-        await work.confirm()
-        assert await work.partner_points() == 300
-        await work.grade(work.partner, 0)
-        assert await work.partner_points() == 0
-
-    asyncio.run(scenario())
-
-
-def test_a_grade_that_is_no_longer_valid_is_not_copied(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        row = await get_assignment(work.staff, work.assignment)
-        content = replace(row.content, grading=GradingType.COMPLETION)
-        await edit_assignment(work.staff, assignment=row.assignment, replaces=row.revision, content=content)
-        await work.confirm()
-        await preview_release(work.staff, assignment=work.assignment)
-        assert await work.partner_points() is None
-
-    asyncio.run(scenario())
-
-
-def test_a_partner_cannot_open_the_work_and_each_erasure_is_separate(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        await work.confirm()
-        (version,) = (await work.row(work.submitter)).versions
-        with pytest.raises(CannotDecryptError):
-            await open_own_submission(room.students[1], version=version)
-        for student, points in ((work.submitter, 800), (work.partner, None)):
-            content = await find_personal_content(room.admin, person=student)
-            await erase(room.admin, entries=content.own, reason="Request", person=student)
-            await preview_release(work.staff, assignment=work.assignment)
-            assert await work.partner_points() == points
-
-    asyncio.run(scenario())
+@async_test
+async def test_releasing_a_partners_grade_does_not_release_the_submitters_annotations(
+    room: Classroom,
+) -> None:
+    work = await name_and_grade(room)
+    await work.confirm()
+    (version,) = (await work.row(work.submitter)).versions
+    store = AnnotationStore(work.staff, work.assignment)
+    await store.load(work.submitter)
+    comment = Annotation(1, version.submission, ("poster.txt",), "Omar", AnnotationKind.LINES, text="Why?")
+    store.edit(AnnotationEdit(work.submitter, comment))
+    await store.send()
+    preview = await preview_release(work.staff, assignment=work.assignment)
+    lines = tuple(line for line in preview.lines if line.row.student == work.partner)
+    await release_grades(work.staff, preview=ReleasePreview(work.assignment, lines))
+    await store.load(work.partner)
+    await store.load(work.submitter)
+    await settle_outbox(work.staff)
+    mia = room.students[0]
+    assert not await load_released_annotations(mia, course=room.course, assignment=work.assignment)
+    await work.release()
+    await settle_outbox(work.staff)
+    assert await load_released_annotations(mia, course=room.course, assignment=work.assignment)
 
 
-def test_a_confirmation_and_its_copy_are_restored_after_a_recovery(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with temporary_classroom(tmp_path, students=2) as room:
-            async with abandoned_history(room):
-                work = await name_and_grade(room)
-                await work.confirm()
-            work.staff = await session_at(room.school, room.school.nodes[0])
-            lost = await wait_for_lost_changes(work.staff, 4)
-            assert await restore_changes(work.staff, lost, resubmission_s=WAIT_S) == {}
-            assert await work.partner_points() == 800
-            mia = room.students[0]
-            assert await restore_changes(mia, await wait_for_lost_changes(mia, 1)) == {}
-            await work.grade(work.submitter, 900)
-            assert await work.partner_points() == 900
-
-    asyncio.run(scenario())
-
-
-def test_releasing_a_partners_grade_does_not_release_the_submitters_annotations(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        await work.confirm()
-        (version,) = (await work.row(work.submitter)).versions
-        store = AnnotationStore(work.staff, work.assignment)
-        await store.load(work.submitter)
-        comment = Annotation(
-            1, version.submission, ("poster.txt",), "Omar", AnnotationKind.LINES, text="Why?"
-        )
-        store.edit(AnnotationEdit(work.submitter, comment))
-        await store.send()
-        preview = await preview_release(work.staff, assignment=work.assignment)
-        lines = tuple(line for line in preview.lines if line.row.student == work.partner)
-        await release_grades(work.staff, preview=ReleasePreview(work.assignment, lines))
-        await store.load(work.partner)
-        await store.load(work.submitter)
-        await settle_outbox(work.staff)
-        mia = room.students[0]
-        assert not await load_released_annotations(mia, course=room.course, assignment=work.assignment)
-        await work.release()
-        await settle_outbox(work.staff)
-        assert await load_released_annotations(mia, course=room.course, assignment=work.assignment)
-
-    asyncio.run(scenario())
+@async_test
+async def test_rubric_scores_are_copied_and_follow_an_edit_of_the_rubric(room: Classroom) -> None:
+    mia, yusuf = room.students
+    staff = room.instructor
+    work = await submit_pair_work(staff, room.course, mia, yusuf.person.number, room.school.folder)
+    row = await get_assignment(staff, work.assignment)
+    content = replace(row.content, points=2_000)
+    await edit_assignment(staff, assignment=row.assignment, replaces=row.revision, content=content)
+    await save_rubric(staff, course=room.course, assignment=work.assignment, rubric=RUBRIC)
+    await work.confirm()
+    await apply_items(staff, await work.row(work.submitter), WEAK, SPELLING)
+    assert await work.partner_points() == 1_250
+    await save_rubric(staff, course=room.course, assignment=work.assignment, rubric=LENIENT)
+    await work.release()
+    released = (await work.row(work.partner)).released_grade
+    assert released is not None
+    assert released.points == 1_350
+    await apply_items(staff, await work.row(work.submitter), STRONG)
+    assert await work.partner_points() == 1_950
+    await apply_items(staff, await work.row(work.partner), SOURCES)
+    await apply_items(staff, await work.row(work.submitter), WEAK)
+    assert await work.partner_points() == 1_700
 
 
-def test_rubric_scores_are_copied_and_follow_an_edit_of_the_rubric(room: Classroom) -> None:
-    async def scenario() -> None:
-        mia, yusuf = room.students
-        staff = room.instructor
-        work = await submit_pair_work(staff, room.course, mia, yusuf.person.number, room.school.folder)
-        row = await get_assignment(staff, work.assignment)
-        content = replace(row.content, points=2_000)
-        await edit_assignment(staff, assignment=row.assignment, replaces=row.revision, content=content)
-        await save_rubric(staff, course=room.course, assignment=work.assignment, rubric=RUBRIC)
-        await work.confirm()
-        await apply_items(staff, await work.row(work.submitter), WEAK, SPELLING)
-        assert await work.partner_points() == 1_250
-        await save_rubric(staff, course=room.course, assignment=work.assignment, rubric=LENIENT)
-        await work.release()
-        released = (await work.row(work.partner)).released_grade
-        assert released is not None
-        assert released.points == 1_350
-        await apply_items(staff, await work.row(work.submitter), STRONG)
-        assert await work.partner_points() == 1_950
-        await apply_items(staff, await work.row(work.partner), SOURCES)
-        await apply_items(staff, await work.row(work.submitter), WEAK)
-        assert await work.partner_points() == 1_700
-
-    asyncio.run(scenario())
-
-
-def test_staff_are_notified_of_a_partner_even_after_the_release(room: Classroom) -> None:
-    async def scenario() -> None:
-        work = await name_and_grade(room)
-        await work.release()
-        inbox = await load_inbox(work.staff)
-        assert [item.student for item in inbox if item.title == "1 partner to confirm: “Poster”"] == [
-            work.submitter
-        ]
-        await work.confirm()
-        inbox = await reload_submission_items(work.staff, inbox, [work.assignment])
-        assert not any("to confirm" in item.title for item in inbox)
-
-    asyncio.run(scenario())
+@async_test
+async def test_staff_are_notified_of_a_partner_even_after_the_release(room: Classroom) -> None:
+    work = await name_and_grade(room)
+    await work.release()
+    inbox = await load_inbox(work.staff)
+    assert [item.student for item in inbox if item.title == "1 partner to confirm: “Poster”"] == [
+        work.submitter
+    ]
+    await work.confirm()
+    inbox = await reload_submission_items(work.staff, inbox, [work.assignment])
+    assert not any("to confirm" in item.title for item in inbox)

@@ -18,6 +18,7 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.trust.receipts import MAX_FILES, FileReceipt
 from tests.client.folders import write_tree
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.async_tests import async_test
 
 
 def read_tree(root: Path) -> dict[Path, bytes]:
@@ -54,80 +55,75 @@ def test_a_project_of_2000_files_is_submitted_verified_and_saved(
     assert verify.main([str(saved), "--file", str(last), "--data", str(data)]) == verify.EXIT_VALID
 
 
-def test_lost_work_is_recognised_without_its_file_list(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_lost_work_is_recognised_without_its_file_list(classroom: Classroom, tmp_path: Path) -> None:
     project = write_tree(tmp_path / "game", {f"{n}.py": f"{n}" for n in range(MAX_FILES + 1)})
 
-    async def run() -> None:
-        student = classroom.students[0]
-        await submit_file(student, classroom.assignment, project)
-        (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
-        _is_durable, raw, details = await receipts.fetch_raw_receipt(student, version)
-        assert not FileReceipt.parse(raw).files
-        await claims.save_claim_nonce(student, raw)
-        files = (await submit.open_own_submission(student, version=version)).files
-        assert await claims.find_claim_nonce(student, files) == details.nonce
-        assert await claims.find_claim_nonce(student, (*files[1:], FileEntry("new.py", 1, bytes(32)))) is None
-
-    asyncio.run(run())
+    student = classroom.students[0]
+    await submit_file(student, classroom.assignment, project)
+    (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
+    _is_durable, raw, details = await receipts.fetch_raw_receipt(student, version)
+    assert not FileReceipt.parse(raw).files
+    await claims.save_claim_nonce(student, raw)
+    files = (await submit.open_own_submission(student, version=version)).files
+    assert await claims.find_claim_nonce(student, files) == details.nonce
+    assert await claims.find_claim_nonce(student, (*files[1:], FileEntry("new.py", 1, bytes(32)))) is None
 
 
-def test_a_folder_replaces_its_files_that_were_submitted_alone(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        student, project = classroom.students[0], write_tree(tmp_path / "game", "src/main.py notes.txt")
-        await submit_file(student, classroom.assignment, project / "src")
-        write_tree(project, {"src/main.py": "fixed"})
-        prepared = await submit.prepare_submission(student, assignment=classroom.assignment, paths=[project])
-        assert (prepared.changed, prepared.removed, prepared.ambiguous) == (("game/src/main.py",), (), ())
+@async_test
+async def test_a_folder_replaces_its_files_that_were_submitted_alone(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    student, project = classroom.students[0], write_tree(tmp_path / "game", "src/main.py notes.txt")
+    await submit_file(student, classroom.assignment, project / "src")
+    write_tree(project, {"src/main.py": "fixed"})
+    prepared = await submit.prepare_submission(student, assignment=classroom.assignment, paths=[project])
+    assert (prepared.changed, prepared.removed, prepared.ambiguous) == (("game/src/main.py",), (), ())
 
-    asyncio.run(run())
 
-
-def test_returned_files_are_added_and_replace_only_by_name(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_returned_files_are_added_and_replace_only_by_name(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     staff, assignment = classroom.instructor, classroom.assignment
 
-    async def run() -> None:
-        await submit_file(classroom.students[0], assignment, write_tree(tmp_path / "work", "a.py b.py"))
-        username = classroom.students[0].person.username
-        batches = (
-            {"a.py": "one", "b.py": "two"},
-            {"c.py": "two", "__pycache__/a.pyc": "x"},
-            {"a.py": "three"},
-        )
-        for number, files in enumerate(batches):
-            write_tree(tmp_path / str(number) / f"Student ({username})", files)
-        previews = [
-            await returned_files.preview_returns(staff, assignment=assignment, path=tmp_path / str(number))
-            for number in range(len(batches))
-        ]
-        for preview in previews:
-            assert await returned_files.return_matched_files(
-                staff, preview=preview
-            ) == returned_files.BulkReturnResult(1, ())
-        rows = (await load_grading_list(staff, assignment=assignment)).rows
-        (returned,) = [
-            row.latest_grade.returned for row in rows if row.latest_grade and row.latest_grade.returned
-        ]
-        stored = await returned_files.open_returned_files(staff, returned)
-        contents = {file.name: await stored.read(file) for file in stored.files}
-        assert contents == {"a.py": b"three", "b.py": b"two", "c.py": b"two"}
-
-    asyncio.run(run())
+    await submit_file(classroom.students[0], assignment, write_tree(tmp_path / "work", "a.py b.py"))
+    username = classroom.students[0].person.username
+    batches = (
+        {"a.py": "one", "b.py": "two"},
+        {"c.py": "two", "__pycache__/a.pyc": "x"},
+        {"a.py": "three"},
+    )
+    for number, files in enumerate(batches):
+        write_tree(tmp_path / str(number) / f"Student ({username})", files)
+    previews = [
+        await returned_files.preview_returns(staff, assignment=assignment, path=tmp_path / str(number))
+        for number in range(len(batches))
+    ]
+    for preview in previews:
+        assert await returned_files.return_matched_files(
+            staff, preview=preview
+        ) == returned_files.BulkReturnResult(1, ())
+    rows = (await load_grading_list(staff, assignment=assignment)).rows
+    (returned,) = [
+        row.latest_grade.returned for row in rows if row.latest_grade and row.latest_grade.returned
+    ]
+    stored = await returned_files.open_returned_files(staff, returned)
+    contents = {file.name: await stored.read(file) for file in stored.files}
+    assert contents == {"a.py": b"three", "b.py": b"two", "c.py": b"two"}
 
 
-def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        project = write_tree(tmp_path / "p", ".classpath gradlew Assets/A.cs.meta Assets/A.cs")
-        for student in classroom.students:
-            await submit_file(student, classroom.assignment, project)
-        grading_list = await load_grading_list(classroom.instructor, assignment=classroom.assignment)
-        assert [
-            duplicate.own.name
-            for duplicate in DuplicateIndex(grading_list).find_duplicates(grading_list.rows[0])
-        ] == ["p/Assets/A.cs"]
-        unpacked = next(iter(grading_list.files.values()))
-        assert DuplicateIndex(grading_list, unpacked).find_duplicates(grading_list.rows[0]) == ()
-
-    asyncio.run(run())
+@async_test
+async def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, tmp_path: Path) -> None:
+    project = write_tree(tmp_path / "p", ".classpath gradlew Assets/A.cs.meta Assets/A.cs")
+    for student in classroom.students:
+        await submit_file(student, classroom.assignment, project)
+    grading_list = await load_grading_list(classroom.instructor, assignment=classroom.assignment)
+    assert [
+        duplicate.own.name for duplicate in DuplicateIndex(grading_list).find_duplicates(grading_list.rows[0])
+    ] == ["p/Assets/A.cs"]
+    unpacked = next(iter(grading_list.files.values()))
+    assert DuplicateIndex(grading_list, unpacked).find_duplicates(grading_list.rows[0]) == ()
 
 
 def test_starter_files_keep_empty_folders_and_executable_bits(classroom: Classroom, tmp_path: Path) -> None:
@@ -149,29 +145,29 @@ def test_starter_files_keep_empty_folders_and_executable_bits(classroom: Classro
         assert [os.access(copy / name, os.X_OK) for name in ("check.sh", "main.py")] == [True, False]
 
 
-def test_starter_files_of_earlier_revisions_are_not_duplicates(classroom: Classroom, tmp_path: Path) -> None:
-    async def run() -> None:
-        staff, project = classroom.instructor, tmp_path / "p"
-        project.mkdir()
-        for name in ("plain.py", "zipped.py", "latest.py", "copied.py"):
-            (project / name).write_text(f"# {name}")
-        with zipfile.ZipFile(tmp_path / "starter.zip", "w") as archive:
-            archive.write(project / "zipped.py", "zipped.py")
-        assignment = await new_assignment(classroom, paths=[project / "plain.py", tmp_path / "starter.zip"])
-        row = await course.get_assignment(staff, assignment)
-        await course.edit_assignment(
-            staff,
-            assignment=assignment,
-            replaces=row.revision,
-            content=row.content,
-            paths=[project / "latest.py"],
-        )
-        for student in classroom.students:
-            await submit_file(student, assignment, project)
-        grading_list = await load_grading_list(staff, assignment=assignment)
-        index = DuplicateIndex(grading_list, await load_distributed_files(staff, assignment))
-        assert [duplicate.own.name for duplicate in index.find_duplicates(grading_list.rows[0])] == [
-            "p/copied.py"
-        ]
-
-    asyncio.run(run())
+@async_test
+async def test_starter_files_of_earlier_revisions_are_not_duplicates(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    staff, project = classroom.instructor, tmp_path / "p"
+    project.mkdir()
+    for name in ("plain.py", "zipped.py", "latest.py", "copied.py"):
+        (project / name).write_text(f"# {name}")
+    with zipfile.ZipFile(tmp_path / "starter.zip", "w") as archive:
+        archive.write(project / "zipped.py", "zipped.py")
+    assignment = await new_assignment(classroom, paths=[project / "plain.py", tmp_path / "starter.zip"])
+    row = await course.get_assignment(staff, assignment)
+    await course.edit_assignment(
+        staff,
+        assignment=assignment,
+        replaces=row.revision,
+        content=row.content,
+        paths=[project / "latest.py"],
+    )
+    for student in classroom.students:
+        await submit_file(student, assignment, project)
+    grading_list = await load_grading_list(staff, assignment=assignment)
+    index = DuplicateIndex(grading_list, await load_distributed_files(staff, assignment))
+    assert [duplicate.own.name for duplicate in index.find_duplicates(grading_list.rows[0])] == [
+        "p/copied.py"
+    ]

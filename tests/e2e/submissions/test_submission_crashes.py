@@ -23,6 +23,7 @@ from tests.client.pdfs import grow_pdf
 from tests.e2e.apps.submit_file import COMMAND, FAST_KDF_ARGUMENT
 from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment
 from tests.node.launcher import TRIGGER_FILE
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 SEED = 20_260_102
@@ -164,21 +165,19 @@ async def _killed_app(lab: Classroom, assignment: int, path: Path, trigger: Kill
     session.sign_out()
 
 
-def test_app_crash_right_after_queueing_does_not_submit_twice(
+@async_test
+async def test_app_crash_right_after_queueing_does_not_submit_twice(
     lab: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def run() -> None:
-        student = lab.students[0]
-        assignment = await new_assignment(lab)
-        path = pdfs.sample(tmp_path)
-        prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
-        with monkeypatch.context() as patch:
-            patch.setattr(LocalAutosaveStore, "delete", lambda drafts, name: asyncio.sleep(0))
-            item = await submit.submit_files(student, assignment=assignment, prepared=prepared)
-        assert list(await student.local_autosaves.names("submit/"))
-        assert not await submit.list_pending_uploads(student), "a queued submission must not be resumed"
-        duplicate = submit.PendingUpload(assignment, "", "", prepared.files, item.client_session, 0)
-        assert (await submit.resume_upload(student, upload=duplicate)).key == item.key
-        await assert_submitted_once(lab, student, assignment, item, path)
-
-    asyncio.run(run())
+    student = lab.students[0]
+    assignment = await new_assignment(lab)
+    path = pdfs.sample(tmp_path)
+    prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
+    with monkeypatch.context() as patch:
+        patch.setattr(LocalAutosaveStore, "delete", lambda drafts, name: asyncio.sleep(0))
+        item = await submit.submit_files(student, assignment=assignment, prepared=prepared)
+    assert list(await student.local_autosaves.names("submit/"))
+    assert not await submit.list_pending_uploads(student), "a queued submission must not be resumed"
+    duplicate = submit.PendingUpload(assignment, "", "", prepared.files, item.client_session, 0)
+    assert (await submit.resume_upload(student, upload=duplicate)).key == item.key
+    await assert_submitted_once(lab, student, assignment, item, path)

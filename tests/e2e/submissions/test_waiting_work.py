@@ -37,6 +37,7 @@ from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.machines.disk_scan import find_secrets
 from tests.support.people.accounts import reset
@@ -156,80 +157,74 @@ async def inbox_titles(session: Session, kind: InboxKind) -> list[str]:
     return sorted(item.title.partition(":")[0] for item in await load_inbox(session) if item.kind is kind)
 
 
-def test_work_that_waited_through_a_reset_or_an_erasure(
+@async_test
+async def test_work_that_waited_through_a_reset_or_an_erasure(
     classroom: Classroom, essay: Path, new_node: NewNode
 ) -> None:
-    async def run() -> None:
-        (storage,) = classroom.school.nodes
-        staff = classroom.instructor
-        assignment = classroom.assignment
-        mia, yusuf = classroom.students
-        workstation = await join_as_workstation(classroom, new_node("W"))
-        mia_there = await sign_in(classroom.school, mia.person.username, workstation)
-        yusuf_there = await sign_in(classroom.school, yusuf.person.username, workstation)
-        storage.kill()
-        kept = await queue(mia_there, assignment, essay)
-        erased = await queue(yusuf_there, assignment, essay)
-        secrets = await traces(yusuf_there, erased)
-        await ask_instructor(mia_there, course=classroom.course, text="Is this right?")
-        workstation.kill()
-        await restart(storage)
-        mia = await reset_passphrase(classroom, mia)
-        await erase(classroom, yusuf)
-        await restart(workstation)
+    (storage,) = classroom.school.nodes
+    staff = classroom.instructor
+    assignment = classroom.assignment
+    mia, yusuf = classroom.students
+    workstation = await join_as_workstation(classroom, new_node("W"))
+    mia_there = await sign_in(classroom.school, mia.person.username, workstation)
+    yusuf_there = await sign_in(classroom.school, yusuf.person.username, workstation)
+    storage.kill()
+    kept = await queue(mia_there, assignment, essay)
+    erased = await queue(yusuf_there, assignment, essay)
+    secrets = await traces(yusuf_there, erased)
+    await ask_instructor(mia_there, course=classroom.course, text="Is this right?")
+    workstation.kill()
+    await restart(storage)
+    mia = await reset_passphrase(classroom, mia)
+    await erase(classroom, yusuf)
+    await restart(workstation)
 
-        await assert_erased(classroom, yusuf, erased, secrets, storage, workstation)
-        assert await yusuf_there.outbox() == ()
-        row = await held_row(staff, assignment, mia)
-        manifest = kept.manifest
-        assert manifest is not None
-        await eventually(lambda: has_blob(storage, manifest))
-        workstation.kill()
-        told = ["Your question was rejected", "Your submission was rejected"]
-        assert await inbox_titles(mia, InboxKind.REJECTED) == told
-        assert await inbox_titles(staff, InboxKind.REJECTED_WORK) == [
-            f"Work by {mia.person.name} was rejected"
-        ]
-        details = await load_assignment_details(mia, assignment=assignment)
-        assert details.versions == ()
-        assert details.rejection is not None
-        assert "passphrase was reset" in details.rejection.text
-        assert row.versions[0].is_key_replaced
-        assert await read_as_staff(staff, row) == ESSAY
+    await assert_erased(classroom, yusuf, erased, secrets, storage, workstation)
+    assert await yusuf_there.outbox() == ()
+    row = await held_row(staff, assignment, mia)
+    manifest = kept.manifest
+    assert manifest is not None
+    await eventually(lambda: has_blob(storage, manifest))
+    workstation.kill()
+    told = ["Your question was rejected", "Your submission was rejected"]
+    assert await inbox_titles(mia, InboxKind.REJECTED) == told
+    assert await inbox_titles(staff, InboxKind.REJECTED_WORK) == [f"Work by {mia.person.name} was rejected"]
+    details = await load_assignment_details(mia, assignment=assignment)
+    assert details.versions == ()
+    assert details.rejection is not None
+    assert "passphrase was reset" in details.rejection.text
+    assert row.versions[0].is_key_replaced
+    assert await read_as_staff(staff, row) == ESSAY
 
-        await accept_held_submission(staff, row)
-        await Rewrapper(staff).run()
-        (version,) = (await load_assignment_details(mia, assignment=assignment)).versions
-        assert await read_single_file(await submit.open_own_submission(mia, version=version)) == ESSAY
-        with pytest.raises(NodeRequestError, match="no receipt"):
-            await receipts.load_receipt(mia, version=version)
-        assert await inbox_titles(mia, InboxKind.REJECTED) == told[:1]
-        assert await inbox_titles(staff, InboxKind.REJECTED_WORK) == []
-        assert (await submit_file(yusuf, assignment, essay)).code == Outcome.ACCEPTED
-
-    asyncio.run(run())
+    await accept_held_submission(staff, row)
+    await Rewrapper(staff).run()
+    (version,) = (await load_assignment_details(mia, assignment=assignment)).versions
+    assert await read_single_file(await submit.open_own_submission(mia, version=version)) == ESSAY
+    with pytest.raises(NodeRequestError, match="no receipt"):
+        await receipts.load_receipt(mia, version=version)
+    assert await inbox_titles(mia, InboxKind.REJECTED) == told[:1]
+    assert await inbox_titles(staff, InboxKind.REJECTED_WORK) == []
+    assert (await submit_file(yusuf, assignment, essay)).code == Outcome.ACCEPTED
 
 
 @pytest.mark.slow
-def test_work_that_arrives_before_the_new_invitation_is_used(
+@async_test
+async def test_work_that_arrives_before_the_new_invitation_is_used(
     classroom: Classroom, essay: Path, new_node: NewNode
 ) -> None:
-    async def run() -> None:
-        (storage,) = classroom.school.nodes
-        workstation = await join_as_workstation(classroom, new_node("W"))
-        mia = await sign_in(classroom.school, "mia", workstation)
-        storage.kill()
-        item = await queue(mia, classroom.assignment, essay)
-        workstation.kill()
-        await restart(storage)
-        await reset(classroom.admin, "mia")
-        await restart(workstation)
-        row = await held_row(classroom.instructor, classroom.assignment, mia)
-        await eventually(lambda: has_blob(storage, item.manifest or b""))
-        assert row.versions[0].is_key_replaced
-        assert await read_as_staff(classroom.instructor, row) == ESSAY
-
-    asyncio.run(run())
+    (storage,) = classroom.school.nodes
+    workstation = await join_as_workstation(classroom, new_node("W"))
+    mia = await sign_in(classroom.school, "mia", workstation)
+    storage.kill()
+    item = await queue(mia, classroom.assignment, essay)
+    workstation.kill()
+    await restart(storage)
+    await reset(classroom.admin, "mia")
+    await restart(workstation)
+    row = await held_row(classroom.instructor, classroom.assignment, mia)
+    await eventually(lambda: has_blob(storage, item.manifest or b""))
+    assert row.versions[0].is_key_replaced
+    assert await read_as_staff(classroom.instructor, row) == ESSAY
 
 
 @asynccontextmanager
@@ -292,123 +287,113 @@ def test_work_for_an_unpublished_assignment_survives_a_restore_but_not_a_course_
     asyncio.run(run())
 
 
-def test_a_rejected_exam_ends_its_attempt_only_if_staff_accept_it(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff = classroom.instructor
-        mia = classroom.students[0]
-        key = sample_quiz("essay", settings=QuizSettings(minutes=30, exam_mode=True))
-        quiz = await open_exam(staff, classroom.course, [mia], key)
-        attempt = await start_attempt(mia, quiz.assignment)
-        write_essay(attempt, "My answer.")
-        person = mia.person.number
-        async with delayed_until_after(
-            mia, lambda: course.unenrol(staff, course=quiz.course, student=person)
-        ):
-            await mia.wait_for_outcome(await attempt.submit(), "")
-        await course.enrol(staff, course=quiz.course, students=(person,))
-        (history,) = await load_attempt_histories(staff, quiz)
-        assert history.submitted is None
-        assert len(await rejections.load_author_notices(mia)) == 1
+@async_test
+async def test_a_rejected_exam_ends_its_attempt_only_if_staff_accept_it(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    mia = classroom.students[0]
+    key = sample_quiz("essay", settings=QuizSettings(minutes=30, exam_mode=True))
+    quiz = await open_exam(staff, classroom.course, [mia], key)
+    attempt = await start_attempt(mia, quiz.assignment)
+    write_essay(attempt, "My answer.")
+    person = mia.person.number
+    async with delayed_until_after(mia, lambda: course.unenrol(staff, course=quiz.course, student=person)):
+        await mia.wait_for_outcome(await attempt.submit(), "")
+    await course.enrol(staff, course=quiz.course, students=(person,))
+    (history,) = await load_attempt_histories(staff, quiz)
+    assert history.submitted is None
+    assert len(await rejections.load_author_notices(mia)) == 1
 
-        await accept_held_submission(staff, await held_row(staff, quiz.assignment, mia))
-        (history,) = await load_attempt_histories(staff, quiz)
-        assert history.submitted is not None
-        assert history.submitted.save.answers.responses[0].values == ("My answer.",)
-
-    asyncio.run(run())
+    await accept_held_submission(staff, await held_row(staff, quiz.assignment, mia))
+    (history,) = await load_attempt_histories(staff, quiz)
+    assert history.submitted is not None
+    assert history.submitted.save.answers.responses[0].values == ("My answer.",)
 
 
-def test_a_rejected_exam_does_not_appear_in_a_classmates_attempt(classroom: Classroom) -> None:
-    async def run() -> None:
-        staff = classroom.instructor
-        mia, yusuf = classroom.students
-        quiz = await open_exam(staff, classroom.course, [mia, yusuf])
-        await start_attempt(mia, quiz.assignment)
-        (target,) = await load_attempt_histories(staff, quiz)
-        contents = [(FileEntry("answers", len(ESSAY), hashlib.sha256(ESSAY).digest()), ESSAY)]
-        item = await submit.submit_contents(
-            yusuf,
-            quiz.assignment,
-            yusuf.person.number,
-            contents,
-            saved_at=0,
-            replaces=None,
-            attempt=target.row.attempt,
-        )
-        with pytest.raises(CommandRejectedError):
-            await yusuf.wait_for_outcome(item, "")
-        await held_row(staff, quiz.assignment, yusuf)
-        with patch("lms_desktop.client.quizzes.collecting.read_submitted_answers") as read:
-            await load_attempt_histories(staff, quiz)
-        read.assert_not_called()
-
-    asyncio.run(run())
+@async_test
+async def test_a_rejected_exam_does_not_appear_in_a_classmates_attempt(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    mia, yusuf = classroom.students
+    quiz = await open_exam(staff, classroom.course, [mia, yusuf])
+    await start_attempt(mia, quiz.assignment)
+    (target,) = await load_attempt_histories(staff, quiz)
+    contents = [(FileEntry("answers", len(ESSAY), hashlib.sha256(ESSAY).digest()), ESSAY)]
+    item = await submit.submit_contents(
+        yusuf,
+        quiz.assignment,
+        yusuf.person.number,
+        contents,
+        saved_at=0,
+        replaces=None,
+        attempt=target.row.attempt,
+    )
+    with pytest.raises(CommandRejectedError):
+        await yusuf.wait_for_outcome(item, "")
+    await held_row(staff, quiz.assignment, yusuf)
+    with patch("lms_desktop.client.quizzes.collecting.read_submitted_answers") as read:
+        await load_attempt_histories(staff, quiz)
+    read.assert_not_called()
 
 
-def test_an_erasure_covers_an_interrupted_upload_and_a_waiting_extension(
+@async_test
+async def test_an_erasure_covers_an_interrupted_upload_and_a_waiting_extension(
     classroom: Classroom, essay: Path
 ) -> None:
-    async def run() -> None:
-        staff = classroom.instructor
-        assignment = classroom.assignment
-        mia = classroom.students[0]
-        with patch.object(mia, "enqueue", side_effect=ConnectionError), pytest.raises(ConnectionError):
-            await submit_file(mia, assignment, essay)
-        due = (await course.get_assignment(staff, assignment)).content.due + DAY
-        content = OverrideContent(mia.person.number, 0, None, bytes(32), until=due, extension_reason="Ill")
-        waiting = await build_override(staff, classroom.course, assignment, content, None)
-        await erase(classroom, mia)
+    staff = classroom.instructor
+    assignment = classroom.assignment
+    mia = classroom.students[0]
+    with patch.object(mia, "enqueue", side_effect=ConnectionError), pytest.raises(ConnectionError):
+        await submit_file(mia, assignment, essay)
+    due = (await course.get_assignment(staff, assignment)).content.due + DAY
+    content = OverrideContent(mia.person.number, 0, None, bytes(32), until=due, extension_reason="Ill")
+    waiting = await build_override(staff, classroom.course, assignment, content, None)
+    await erase(classroom, mia)
 
-        (upload,) = await submit.list_pending_uploads(mia)
-        with pytest.raises(CommandRejectedError, match="erased"):
-            await mia.wait_for_outcome(await submit.resume_upload(mia, upload=upload), "")
-        await staff.send(waiting, label="")
-        await Rewrapper(staff).run()
-        history = (await load_overrides(staff)).history
-        assert {(each.content.until, each.content.extension_reason) for each in history} == {(due, "")}
+    (upload,) = await submit.list_pending_uploads(mia)
+    with pytest.raises(CommandRejectedError, match="erased"):
+        await mia.wait_for_outcome(await submit.resume_upload(mia, upload=upload), "")
+    await staff.send(waiting, label="")
+    await Rewrapper(staff).run()
+    history = (await load_overrides(staff)).history
+    assert {(each.content.until, each.content.extension_reason) for each in history} == {(due, "")}
 
-        students = [mia.person.number]
-        await grant_extension(staff, assignment=assignment, students=students, due_ms=due, reason="Later")
-        await Rewrapper(staff).run()
-        assert (await load_overrides(staff)).history[-1].content.extension_reason == "Later"
-
-    asyncio.run(run())
+    students = [mia.person.number]
+    await grant_extension(staff, assignment=assignment, students=students, due_ms=due, reason="Later")
+    await Rewrapper(staff).run()
+    assert (await load_overrides(staff)).history[-1].content.extension_reason == "Later"
 
 
 @pytest.mark.slow
-def test_work_that_only_another_computer_delivers(
+@async_test
+async def test_work_that_only_another_computer_delivers(
     classroom: Classroom, essay: Path, new_node: NewNode
 ) -> None:
-    async def run() -> None:
-        (storage,) = classroom.school.nodes
-        mia, yusuf = classroom.students
-        author, holder = [await join_as_workstation(classroom, new_node(name)) for name in "WX"]
-        await catch_up(author)
-        sessions = [await sign_in(classroom.school, each.person.username, author) for each in (mia, yusuf)]
-        storage.kill()
-        _kept, erased = [await queue(session, classroom.assignment, essay) for session in sessions]
-        secrets = await traces(sessions[1], erased)
+    (storage,) = classroom.school.nodes
+    mia, yusuf = classroom.students
+    author, holder = [await join_as_workstation(classroom, new_node(name)) for name in "WX"]
+    await catch_up(author)
+    sessions = [await sign_in(classroom.school, each.person.username, author) for each in (mia, yusuf)]
+    storage.kill()
+    _kept, erased = [await queue(session, classroom.assignment, essay) for session in sessions]
+    secrets = await traces(sessions[1], erased)
 
-        async def are_handed_off() -> bool:
-            items = [item for session in sessions for item in await session.pending()]
-            return all(item.copies for item in items)
+    async def are_handed_off() -> bool:
+        items = [item for session in sessions for item in await session.pending()]
+        return all(item.copies for item in items)
 
-        await eventually(are_handed_off)
-        author.kill()
-        holder.kill()
-        await restart(storage)
-        mia = await reset_passphrase(classroom, mia)
-        await erase(classroom, yusuf)
-        await restart(holder)
+    await eventually(are_handed_off)
+    author.kill()
+    holder.kill()
+    await restart(storage)
+    mia = await reset_passphrase(classroom, mia)
+    await erase(classroom, yusuf)
+    await restart(holder)
 
-        await assert_erased(classroom, yusuf, erased, secrets, storage, holder)
-        row = await held_row(classroom.instructor, classroom.assignment, mia)
-        await eventually(lambda: has_blob(storage, row.versions[0].manifest))
-        await restart(author)
-        await assert_erased(classroom, yusuf, erased, secrets, storage, author)
-        assert len(await rejections.list_own_rejections(mia)) == 1
-
-    asyncio.run(run())
+    await assert_erased(classroom, yusuf, erased, secrets, storage, holder)
+    row = await held_row(classroom.instructor, classroom.assignment, mia)
+    await eventually(lambda: has_blob(storage, row.versions[0].manifest))
+    await restart(author)
+    await assert_erased(classroom, yusuf, erased, secrets, storage, author)
+    assert len(await rejections.list_own_rejections(mia)) == 1
 
 
 @pytest.mark.slow

@@ -36,6 +36,7 @@ from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.quizzes.practice import publish_practice, skill_question
 from tests.support.recovery.backups import back_up, restore_latest
@@ -85,98 +86,86 @@ def test_correction_is_restored_from_a_backup(classroom: Classroom, tmp_path: Pa
         asyncio.run(run())
 
 
-def test_correction_is_readable_at_once_after_a_key_reset(classroom: Classroom) -> None:
-    async def run() -> None:
+@async_test
+async def test_correction_is_readable_at_once_after_a_key_reset(classroom: Classroom) -> None:
+    await publish_corrected(classroom)
+    number = classroom.students[0].person.number
+    account = next(row for row in await people.list_accounts(classroom.admin) if row.person == number)
+    invitation = await people.reinvite(classroom.admin, person=account)
+    mia = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    assert await practice_items(mia, classroom.course) == [CORRECTED]
+
+
+@async_test
+async def test_correction_survives_a_disaster_recovery(classroom: Classroom) -> None:
+    async with abandoned_history(classroom):
         await publish_corrected(classroom)
-        number = classroom.students[0].person.number
-        account = next(row for row in await people.list_accounts(classroom.admin) if row.person == number)
-        invitation = await people.reinvite(classroom.admin, person=account)
-        mia = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        assert await practice_items(mia, classroom.course) == [CORRECTED]
-
-    asyncio.run(run())
+    await wait_for_voters(classroom.school.nodes)
+    omar = await sign_in(classroom.school, "omar")
+    await eventually(lambda: count_lost_changes(omar))
+    assert await restore_changes(omar, (await load_lost_changes(omar)).own) == {}
+    assert await practice_items(await sign_in(classroom.school, "mia"), classroom.course) == [CORRECTED]
 
 
-def test_correction_survives_a_disaster_recovery(classroom: Classroom) -> None:
-    async def run() -> None:
-        async with abandoned_history(classroom):
-            await publish_corrected(classroom)
-        await wait_for_voters(classroom.school.nodes)
-        omar = await sign_in(classroom.school, "omar")
-        await eventually(lambda: count_lost_changes(omar))
-        assert await restore_changes(omar, (await load_lost_changes(omar)).own) == {}
-        assert await practice_items(await sign_in(classroom.school, "mia"), classroom.course) == [CORRECTED]
-
-    asyncio.run(run())
-
-
-def test_correction_is_not_copied_and_outlasts_a_students_erasure(classroom: Classroom) -> None:
-    async def run() -> None:
-        omar = classroom.instructor
-        mia, yusuf = classroom.students
-        await publish_corrected(classroom)
-        plan = await copy.preview_copy(omar, course=classroom.course, days=7)
-        copied, _batch = await copy.copy_course(omar, plan=plan, content=Course("Next", "N", ""))
-        assert await stored_keys(omar, copied) == []
-        content = await erasure.find_personal_content(classroom.admin, person=mia.person.number)
-        await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=mia.person.number)
-        assert await practice_items(yusuf, classroom.course) == [CORRECTED]
-
-    asyncio.run(run())
+@async_test
+async def test_correction_is_not_copied_and_outlasts_a_students_erasure(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    mia, yusuf = classroom.students
+    await publish_corrected(classroom)
+    plan = await copy.preview_copy(omar, course=classroom.course, days=7)
+    copied, _batch = await copy.copy_course(omar, plan=plan, content=Course("Next", "N", ""))
+    assert await stored_keys(omar, copied) == []
+    content = await erasure.find_personal_content(classroom.admin, person=mia.person.number)
+    await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=mia.person.number)
+    assert await practice_items(yusuf, classroom.course) == [CORRECTED]
 
 
-def test_correction_can_be_erased_from_the_audit_log_or_with_its_authors_content(
+@async_test
+async def test_correction_can_be_erased_from_the_audit_log_or_with_its_authors_content(
     classroom: Classroom,
 ) -> None:
-    async def run() -> None:
-        admin = classroom.admin
-        await publish_corrected(classroom)
-        (row,) = await stored_keys(admin, classroom.course)
-        content = await erasure.find_personal_content(admin, person=classroom.instructor.person.number)
-        assert row.position in content.published
-        audit = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
-        assert row.position in [entry.position for entry in audit]
-        await erasure.erase(admin, entries=[row.position], reason="Names a student")
-        assert await practice_items(classroom.students[0], classroom.course) == [PUBLISHED]
-
-    asyncio.run(run())
+    admin = classroom.admin
+    await publish_corrected(classroom)
+    (row,) = await stored_keys(admin, classroom.course)
+    content = await erasure.find_personal_content(admin, person=classroom.instructor.person.number)
+    assert row.position in content.published
+    audit = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
+    assert row.position in [entry.position for entry in audit]
+    await erasure.erase(admin, entries=[row.position], reason="Names a student")
+    assert await practice_items(classroom.students[0], classroom.course) == [PUBLISHED]
 
 
-def test_correction_does_not_bring_back_an_erased_quiz(classroom: Classroom) -> None:
-    async def run() -> None:
-        admin = classroom.admin
-        (previous,) = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 1)
-        await publish_corrected(classroom)
-        audit = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
-        published_at = min(entry.position for entry in audit if entry.position > previous.position)
-        await erasure.erase(admin, entries=[published_at], reason="Wrong course")
-        assert await practice_items(classroom.students[0], classroom.course) == []
-
-    asyncio.run(run())
+@async_test
+async def test_correction_does_not_bring_back_an_erased_quiz(classroom: Classroom) -> None:
+    admin = classroom.admin
+    (previous,) = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 1)
+    await publish_corrected(classroom)
+    audit = await admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
+    published_at = min(entry.position for entry in audit if entry.position > previous.position)
+    await erasure.erase(admin, entries=[published_at], reason="Wrong course")
+    assert await practice_items(classroom.students[0], classroom.course) == []
 
 
-def test_practice_quiz_that_becomes_graded_leaves_no_key_or_hints(classroom: Classroom) -> None:
-    async def run() -> None:
-        omar = classroom.instructor
-        mia = classroom.students[0]
-        bank = ItemBank(omar, classroom.course)
-        (question,), _sent = await bank.add([PUBLISHED])
-        plan = QuizPlan((FixedQuestion(question),), QuizSettings(practice=True))
-        draft = QuizDraft("Warm-up", "", NO_DUE_DATE, plan)
-        practice = await publish_quiz_draft(bank, SLOT, draft)
-        await correct(omar, practice)
-        unfinished = PracticeRound(mia, classroom.course, "", quiz=practice)
-        await unfinished.load()
-        assert unfinished.queue
+@async_test
+async def test_practice_quiz_that_becomes_graded_leaves_no_key_or_hints(classroom: Classroom) -> None:
+    omar = classroom.instructor
+    mia = classroom.students[0]
+    bank = ItemBank(omar, classroom.course)
+    (question,), _sent = await bank.add([PUBLISHED])
+    plan = QuizPlan((FixedQuestion(question),), QuizSettings(practice=True))
+    draft = QuizDraft("Warm-up", "", NO_DUE_DATE, plan)
+    practice = await publish_quiz_draft(bank, SLOT, draft)
+    await correct(omar, practice)
+    unfinished = PracticeRound(mia, classroom.course, "", quiz=practice)
+    await unfinished.load()
+    assert unfinished.queue
 
-        work = await find_coursework(omar, classroom.course, practice)
-        assert work is not None
-        await unpublish_quiz(omar, work)
-        assert await mia.query(list_records, PracticeKey.TYPE, mia.person.number, classroom.course) == []
-        graded = await publish_quiz_draft(bank, SLOT, replace(draft, plan=QuizPlan(plan.entries)))
-        assert await stored_keys(omar, classroom.course) == []
-        assert (await load_student_questions(mia, await load_quiz(mia, graded))).answer_key is None
-        await unfinished.load()
-        assert not unfinished.queue
-
-    asyncio.run(run())
+    work = await find_coursework(omar, classroom.course, practice)
+    assert work is not None
+    await unpublish_quiz(omar, work)
+    assert await mia.query(list_records, PracticeKey.TYPE, mia.person.number, classroom.course) == []
+    graded = await publish_quiz_draft(bank, SLOT, replace(draft, plan=QuizPlan(plan.entries)))
+    assert await stored_keys(omar, classroom.course) == []
+    assert (await load_student_questions(mia, await load_quiz(mia, graded))).answer_key is None
+    await unfinished.load()
+    assert not unfinished.queue

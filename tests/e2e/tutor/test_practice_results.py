@@ -38,6 +38,7 @@ from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
 from tests.support.quizzes.practice import practise, publish_practice, skill_question
@@ -83,85 +84,75 @@ async def can_decrypt(session: Session, rows: list[RecordRow]) -> list[bool]:
     return [not isinstance(content, CannotDecryptError) for content in contents]
 
 
-def test_only_skills_with_an_available_question_are_offered(classroom: Classroom) -> None:
-    async def run() -> None:
-        omar, mia = classroom.instructor, classroom.students[0]
-        first, second = [await publish_practice(omar, classroom.course, item) for item in QUESTIONS]
-        await practise(mia, classroom.course, "Fractions", is_correct=True)
-        await practise(mia, classroom.course, "Powers", is_correct=False)
-        assert await due_skills(mia, 0) == []
-        assert await due_skills(mia, 3) == ["Powers", "Fractions"]
-        await archive_assignment(omar, assignment=first)
-        assert await due_skills(mia, 3) == ["Powers"]
-        await proctoring.withdraw_question(omar, await load_quiz(omar, second), 0, withdrawn=True)
-        assert await due_skills(mia, 3) == []
-
-    asyncio.run(run())
+@async_test
+async def test_only_skills_with_an_available_question_are_offered(classroom: Classroom) -> None:
+    omar, mia = classroom.instructor, classroom.students[0]
+    first, second = [await publish_practice(omar, classroom.course, item) for item in QUESTIONS]
+    await practise(mia, classroom.course, "Fractions", is_correct=True)
+    await practise(mia, classroom.course, "Powers", is_correct=False)
+    assert await due_skills(mia, 0) == []
+    assert await due_skills(mia, 3) == ["Powers", "Fractions"]
+    await archive_assignment(omar, assignment=first)
+    assert await due_skills(mia, 3) == ["Powers"]
+    await proctoring.withdraw_question(omar, await load_quiz(omar, second), 0, withdrawn=True)
+    assert await due_skills(mia, 3) == []
 
 
-def test_a_review_takes_a_few_questions_of_each_skill_from_the_whole_pool(classroom: Classroom) -> None:
-    async def run() -> None:
-        more = [skill_question(f"{number} squared?", "Squares") for number in range(20)]
-        await publish_practice(classroom.instructor, classroom.course, *QUESTIONS, *more, draw=1)
-        review = PracticeRound(classroom.students[0], classroom.course, "", skills=("Squares", "Fractions"))
-        await review.load()
-        skills = [question.skills for question in review.queue if isinstance(question, QuizQuestion)]
-        assert sorted(skills) == [("Fractions",), *[("Squares",)] * 3]
-        assert not review.has_more
-
-    asyncio.run(run())
+@async_test
+async def test_a_review_takes_a_few_questions_of_each_skill_from_the_whole_pool(classroom: Classroom) -> None:
+    more = [skill_question(f"{number} squared?", "Squares") for number in range(20)]
+    await publish_practice(classroom.instructor, classroom.course, *QUESTIONS, *more, draw=1)
+    review = PracticeRound(classroom.students[0], classroom.course, "", skills=("Squares", "Fractions"))
+    await review.load()
+    skills = [question.skills for question in review.queue if isinstance(question, QuizQuestion)]
+    assert sorted(skills) == [("Fractions",), *[("Squares",)] * 3]
+    assert not review.has_more
 
 
-def test_skips_and_retries_are_left_out_and_self_marking_is_kept_apart(classroom: Classroom) -> None:
-    async def run() -> None:
-        omar, mia = classroom.instructor, classroom.students[0]
-        await publish_practice(omar, classroom.course, *QUESTIONS, QuizItem("Why?", Essay("")))
-        for user in (mia, omar):
-            practice = PracticeRound(user, classroom.course, "", skills=("Fractions", "Powers", "Warm-up"))
-            await practice.load()
-            while practice.queue:
-                question = practice.queue[0]
-                assert isinstance(question, QuizQuestion)
-                practice.enter(Response(question.prompt.item, ("1",)))
-                outcomes = {"Fractions": question in practice.missed, "Powers": None, "Warm-up": True}
-                practice.advance(is_correct=outcomes[question.skills[0]])
-            await send_results(user)
-        assert len((await load_own_history(mia, classroom.course)).results) == 2
-        skills = (await load_class_skills(omar, classroom.course)).skills
-        assert [(row.skill, row.checked, row.self_marked) for row in skills] == [
-            ("Fractions", MISSED, AnswerTally()),
-            ("Warm-up", AnswerTally(), RIGHT),
-        ]
-        assert len(await stored_rows(classroom)) == 1
-
-    asyncio.run(run())
+@async_test
+async def test_skips_and_retries_are_left_out_and_self_marking_is_kept_apart(classroom: Classroom) -> None:
+    omar, mia = classroom.instructor, classroom.students[0]
+    await publish_practice(omar, classroom.course, *QUESTIONS, QuizItem("Why?", Essay("")))
+    for user in (mia, omar):
+        practice = PracticeRound(user, classroom.course, "", skills=("Fractions", "Powers", "Warm-up"))
+        await practice.load()
+        while practice.queue:
+            question = practice.queue[0]
+            assert isinstance(question, QuizQuestion)
+            practice.enter(Response(question.prompt.item, ("1",)))
+            outcomes = {"Fractions": question in practice.missed, "Powers": None, "Warm-up": True}
+            practice.advance(is_correct=outcomes[question.skills[0]])
+        await send_results(user)
+    assert len((await load_own_history(mia, classroom.course)).results) == 2
+    skills = (await load_class_skills(omar, classroom.course)).skills
+    assert [(row.skill, row.checked, row.self_marked) for row in skills] == [
+        ("Fractions", MISSED, AnswerTally()),
+        ("Warm-up", AnswerTally(), RIGHT),
+    ]
+    assert len(await stored_rows(classroom)) == 1
 
 
-def test_nodes_and_classmates_learn_neither_skills_nor_results(classroom: Classroom) -> None:
-    async def run() -> None:
-        mia, yusuf = classroom.students
-        long_name = "é" * 200
-        await publish_practice(
-            classroom.instructor, classroom.course, *QUESTIONS, skill_question("Why?", long_name, "Other")
-        )
-        audit = await classroom.admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
-        for skill, is_correct in (("Powers", True), ("Powers", False), (long_name, False)):
-            await practise(mia, classroom.course, skill, is_correct=is_correct)
-        rows = await stored_rows(classroom)
-        assert len({row.slot for row in rows}) == 3
-        assert len({len(row.ciphertext) for row in rows}) == 1
-        assert {row.assignment for row in rows} == {0}
-        assert await classroom.admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10) == audit
-        hers = await mia.query(list_records, PracticeResults.TYPE, mia.person.number, classroom.course)
-        assert await can_decrypt(mia, hers) == [True] * 3
-        assert await can_decrypt(yusuf, hers) == await can_decrypt(classroom.admin, rows) == [False] * 3
-        for forger in (yusuf, classroom.instructor):
-            with pytest.raises(CommandRejectedError):
-                await save_record(
-                    forger, PracticeResults(()), course=classroom.course, student=mia.person.number
-                )
-
-    asyncio.run(run())
+@async_test
+async def test_nodes_and_classmates_learn_neither_skills_nor_results(classroom: Classroom) -> None:
+    mia, yusuf = classroom.students
+    long_name = "é" * 200
+    await publish_practice(
+        classroom.instructor, classroom.course, *QUESTIONS, skill_question("Why?", long_name, "Other")
+    )
+    audit = await classroom.admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10)
+    for skill, is_correct in (("Powers", True), ("Powers", False), (long_name, False)):
+        await practise(mia, classroom.course, skill, is_correct=is_correct)
+    rows = await stored_rows(classroom)
+    assert len({row.slot for row in rows}) == 3
+    assert len({len(row.ciphertext) for row in rows}) == 1
+    assert {row.assignment for row in rows} == {0}
+    assert await classroom.admin.query(list_audit_entries, AuditFilter(), 1 << 30, 10) == audit
+    hers = await mia.query(list_records, PracticeResults.TYPE, mia.person.number, classroom.course)
+    assert await can_decrypt(mia, hers) == [True] * 3
+    assert await can_decrypt(yusuf, hers) == await can_decrypt(classroom.admin, rows) == [False] * 3
+    for forger in (yusuf, classroom.instructor):
+        with pytest.raises(CommandRejectedError):
+            await save_record(forger, PracticeResults(()), course=classroom.course, student=mia.person.number)
 
 
 def test_results_move_with_the_student_to_another_group(classroom: Classroom) -> None:
@@ -204,49 +195,45 @@ def test_results_move_with_the_student_to_another_group(classroom: Classroom) ->
     asyncio.run(run())
 
 
-def test_results_are_reported_as_unreadable_until_a_key_reset_is_complete(classroom: Classroom) -> None:
-    async def run() -> None:
-        number = (await miss_fractions(classroom)).person.number
-        account = next(row for row in await people.list_accounts(classroom.admin) if row.person == number)
-        invitation = await people.reinvite(classroom.admin, person=account)
-        mia = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        (review,) = await load_due_reviews(mia)
-        assert "cannot be read" in review.problems[0]
-        await practise(mia, classroom.course, "Powers", is_correct=True)
-        await Rewrapper(classroom.instructor).run()
-        assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
-        assert await load_due_reviews(mia) == ()
-
-    asyncio.run(run())
+@async_test
+async def test_results_are_reported_as_unreadable_until_a_key_reset_is_complete(classroom: Classroom) -> None:
+    number = (await miss_fractions(classroom)).person.number
+    account = next(row for row in await people.list_accounts(classroom.admin) if row.person == number)
+    invitation = await people.reinvite(classroom.admin, person=account)
+    mia = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    (review,) = await load_due_reviews(mia)
+    assert "cannot be read" in review.problems[0]
+    await practise(mia, classroom.course, "Powers", is_correct=True)
+    await Rewrapper(classroom.instructor).run()
+    assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
+    assert await load_due_reviews(mia) == ()
 
 
-def test_a_malformed_record_is_reported_and_hides_nobody_else(classroom: Classroom) -> None:
-    async def run() -> None:
-        await miss_fractions(classroom)
-        yusuf = classroom.students[1]
-        malformed = PracticeResults((1,))  # type: ignore[arg-type]
-        await save_record(yusuf, malformed, course=classroom.course, student=yusuf.person.number)
-        loaded = await load_class_skills(classroom.instructor, classroom.course)
-        assert [row.person for row in loaded.unreadable] == [yusuf.person.number]
-        assert [row.skill for row in loaded.skills] == ["Fractions"]
-
-    asyncio.run(run())
+@async_test
+async def test_a_malformed_record_is_reported_and_hides_nobody_else(classroom: Classroom) -> None:
+    await miss_fractions(classroom)
+    yusuf = classroom.students[1]
+    malformed = PracticeResults((1,))  # type: ignore[arg-type]
+    await save_record(yusuf, malformed, course=classroom.course, student=yusuf.person.number)
+    loaded = await load_class_skills(classroom.instructor, classroom.course)
+    assert [row.person for row in loaded.unreadable] == [yusuf.person.number]
+    assert [row.skill for row in loaded.skills] == ["Fractions"]
 
 
-def test_results_are_not_copied_with_the_course_and_are_erased_with_the_student(classroom: Classroom) -> None:
-    async def run() -> None:
-        omar, mia = classroom.instructor, await miss_fractions(classroom)
-        plan = await copy.preview_copy(omar, course=classroom.course, days=7)
-        copied, _batch = await copy.copy_course(omar, plan=plan, content=Course("Next", "N", ""))
-        assert await omar.query(list_records, PracticeResults.TYPE, 0, copied) == []
-        assert await stored_rows(classroom)
-        content = await erasure.find_personal_content(classroom.admin, person=mia.person.number)
-        await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=mia.person.number)
-        assert await stored_rows(classroom) == []
-        own = await load_own_skills(mia, classroom.course)
-        assert (own.skills, own.problems) == ((), ())
-
-    asyncio.run(run())
+@async_test
+async def test_results_are_not_copied_with_the_course_and_are_erased_with_the_student(
+    classroom: Classroom,
+) -> None:
+    omar, mia = classroom.instructor, await miss_fractions(classroom)
+    plan = await copy.preview_copy(omar, course=classroom.course, days=7)
+    copied, _batch = await copy.copy_course(omar, plan=plan, content=Course("Next", "N", ""))
+    assert await omar.query(list_records, PracticeResults.TYPE, 0, copied) == []
+    assert await stored_rows(classroom)
+    content = await erasure.find_personal_content(classroom.admin, person=mia.person.number)
+    await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=mia.person.number)
+    assert await stored_rows(classroom) == []
+    own = await load_own_skills(mia, classroom.course)
+    assert (own.skills, own.problems) == ((), ())
 
 
 def test_results_are_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
@@ -268,89 +255,79 @@ def test_results_are_restored_from_a_backup(classroom: Classroom, tmp_path: Path
         asyncio.run(run())
 
 
-def test_results_survive_a_disaster_recovery(classroom: Classroom) -> None:
-    async def run() -> None:
-        await publish_practice(classroom.instructor, classroom.course, *QUESTIONS)
-        async with abandoned_history(classroom):
-            await practise(classroom.students[0], classroom.course, "Fractions", is_correct=False)
-        await wait_for_voters(classroom.school.nodes)
-        mia = await sign_in(classroom.school, "mia")
-        await practise(mia, classroom.course, "Powers", is_correct=True)
-        await eventually(lambda: count_lost_changes(mia))
-        assert await restore_changes(mia, (await load_lost_changes(mia)).own) == {}
-        await eventually(lambda: has_tallies(mia, classroom.course, {"Fractions": MISSED, "Powers": RIGHT}))
-
-    asyncio.run(run())
+@async_test
+async def test_results_survive_a_disaster_recovery(classroom: Classroom) -> None:
+    await publish_practice(classroom.instructor, classroom.course, *QUESTIONS)
+    async with abandoned_history(classroom):
+        await practise(classroom.students[0], classroom.course, "Fractions", is_correct=False)
+    await wait_for_voters(classroom.school.nodes)
+    mia = await sign_in(classroom.school, "mia")
+    await practise(mia, classroom.course, "Powers", is_correct=True)
+    await eventually(lambda: count_lost_changes(mia))
+    assert await restore_changes(mia, (await load_lost_changes(mia)).own) == {}
+    await eventually(lambda: has_tallies(mia, classroom.course, {"Fractions": MISSED, "Powers": RIGHT}))
 
 
 async def has_tallies(student: Session, course: int, expected: dict[str, AnswerTally]) -> bool:
     return await own_tallies(student, course) == expected
 
 
-def test_an_offline_computer_and_another_keep_each_others_results(lab: Classroom) -> None:
-    async def run() -> None:
-        first, second, third = lab.school.nodes
-        offline = lab.students[0]
-        await publish_practice(lab.instructor, lab.course, *QUESTIONS)
+@async_test
+async def test_an_offline_computer_and_another_keep_each_others_results(lab: Classroom) -> None:
+    first, second, third = lab.school.nodes
+    offline = lab.students[0]
+    await publish_practice(lab.instructor, lab.course, *QUESTIONS)
 
-        async def has_questions() -> bool:
-            return bool(await PracticeRound(offline, lab.course, "").load_quiz_questions())
+    async def has_questions() -> bool:
+        return bool(await PracticeRound(offline, lab.course, "").load_quiz_questions())
 
-        await eventually(has_questions)
-        first.stop()
-        second.stop()
-        with patch.object(offline.link, "timeouts", replace(offline.link.timeouts, commit_s=0)):
-            await practise(offline, lab.course, "Fractions", is_correct=False)
-        assert await own_tallies(offline, lab.course) == {"Fractions": MISSED}
-        third.stop()
-        await asyncio.gather(first.restart(), second.restart())
-        online = await sign_in(lab.school, "mia", first)
-        await practise(online, lab.course, "Powers", is_correct=True)
-        assert await own_tallies(online, lab.course) == {"Powers": RIGHT}
-        await third.restart()
-        both = {"Fractions": MISSED, "Powers": RIGHT}
-        await eventually(lambda: has_tallies(online, lab.course, both))
-        await eventually(lambda: has_tallies(offline, lab.course, both))
-
-    asyncio.run(run())
+    await eventually(has_questions)
+    first.stop()
+    second.stop()
+    with patch.object(offline.link, "timeouts", replace(offline.link.timeouts, commit_s=0)):
+        await practise(offline, lab.course, "Fractions", is_correct=False)
+    assert await own_tallies(offline, lab.course) == {"Fractions": MISSED}
+    third.stop()
+    await asyncio.gather(first.restart(), second.restart())
+    online = await sign_in(lab.school, "mia", first)
+    await practise(online, lab.course, "Powers", is_correct=True)
+    assert await own_tallies(online, lab.course) == {"Powers": RIGHT}
+    await third.restart()
+    both = {"Fractions": MISSED, "Powers": RIGHT}
+    await eventually(lambda: has_tallies(online, lab.course, both))
+    await eventually(lambda: has_tallies(offline, lab.course, both))
 
 
 @pytest.mark.parametrize("days", [-3650, 3650])
-def test_a_wrong_clock_does_not_move_a_review(classroom: Classroom, days: int) -> None:
-    async def run() -> None:
-        mia = classroom.students[0]
-        await publish_practice(classroom.instructor, classroom.course, *QUESTIONS)
-        with clock_moved(days):
-            await practise(mia, classroom.course, "Powers", is_correct=True)
-        assert await due_skills(mia, 0) == []
-        assert await due_skills(mia, 3) == ["Powers"]
-
-    asyncio.run(run())
+@async_test
+async def test_a_wrong_clock_does_not_move_a_review(classroom: Classroom, days: int) -> None:
+    mia = classroom.students[0]
+    await publish_practice(classroom.instructor, classroom.course, *QUESTIONS)
+    with clock_moved(days):
+        await practise(mia, classroom.course, "Powers", is_correct=True)
+    assert await due_skills(mia, 0) == []
+    assert await due_skills(mia, 3) == ["Powers"]
 
 
-def test_a_result_that_could_not_be_sent_is_sent_at_the_next_sign_in(classroom: Classroom) -> None:
-    async def run() -> None:
-        mia = classroom.students[0]
-        failing = patch.object(mia, "enqueue", side_effect=NodeUnreachableError("No reply"))
-        with failing, pytest.raises(NodeUnreachableError):
-            await miss_fractions(classroom)
-        assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED}
-        await mia.local_autosaves.flush()
-        again = await sign_in(classroom.school, "mia")
-        await asyncio.gather(send_results(again), send_results(again))
-        assert len(await stored_rows(classroom)) == 1
-        assert await class_tallies(classroom.instructor, classroom.course) == {"Fractions": MISSED}
-
-    asyncio.run(run())
+@async_test
+async def test_a_result_that_could_not_be_sent_is_sent_at_the_next_sign_in(classroom: Classroom) -> None:
+    mia = classroom.students[0]
+    failing = patch.object(mia, "enqueue", side_effect=NodeUnreachableError("No reply"))
+    with failing, pytest.raises(NodeUnreachableError):
+        await miss_fractions(classroom)
+    assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED}
+    await mia.local_autosaves.flush()
+    again = await sign_in(classroom.school, "mia")
+    await asyncio.gather(send_results(again), send_results(again))
+    assert len(await stored_rows(classroom)) == 1
+    assert await class_tallies(classroom.instructor, classroom.course) == {"Fractions": MISSED}
 
 
-def test_a_rejected_result_is_reported_once(classroom: Classroom) -> None:
-    async def run() -> None:
-        mia = await miss_fractions(classroom)
-        await course.unenrol(classroom.instructor, course=classroom.course, student=mia.person.number)
-        with pytest.raises(CommandRejectedError):
-            await practise(mia, classroom.course, "Powers", is_correct=True)
-        await send_results(mia)
-        assert await class_tallies(classroom.instructor, classroom.course) == {}
-
-    asyncio.run(run())
+@async_test
+async def test_a_rejected_result_is_reported_once(classroom: Classroom) -> None:
+    mia = await miss_fractions(classroom)
+    await course.unenrol(classroom.instructor, course=classroom.course, student=mia.person.number)
+    with pytest.raises(CommandRejectedError):
+        await practise(mia, classroom.course, "Powers", is_correct=True)
+    await send_results(mia)
+    assert await class_tallies(classroom.instructor, classroom.course) == {}

@@ -34,6 +34,7 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import BackupRecord
 from tests.node.backup.databases import close_connections as close_connections
 from tests.node.backup.databases import machines_db
+from tests.support.async_tests import async_test
 
 SHARE = str(Path("/share").absolute())
 HOUR = 3_600_000
@@ -128,20 +129,22 @@ def test_job_returns_subprocess_result_or_error(monkeypatch: pytest.MonkeyPatch)
         run_job()
 
 
-def test_stalled_job_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_stalled_job_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     stub_subprocess(
         monkeypatch, 'import time; print(\'{"done": 1, "total": 2}\', flush=True); time.sleep(60)'
     )
     with pytest.raises(BackupJobError) as caught:
-        asyncio.run(BackupJob("backup", []).run(stall_timeout_s=0.5))
+        await BackupJob("backup", []).run(stall_timeout_s=0.5)
     assert caught.value.code == "backup_stalled"
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a virtual environment's Python runs in a child process")
-def test_silent_job_that_is_computing_has_not_stalled(monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_silent_job_that_is_computing_has_not_stalled(monkeypatch: pytest.MonkeyPatch) -> None:
     busy = "import time\nend = time.monotonic() + 4\nwhile time.monotonic() < end: pass\n"
     stub_subprocess(monkeypatch, busy + """print('{"result": 7}')""")
-    assert asyncio.run(BackupJob("backup", []).run(stall_timeout_s=3)) == 7
+    assert await BackupJob("backup", []).run(stall_timeout_s=3) == 7
 
 
 def make_scheduler(
@@ -246,23 +249,21 @@ def test_missed_backup_runs_at_next_start(tmp_path: Path, monkeypatch: pytest.Mo
     assert plans.load(tmp_path) == scheduler.plan
 
 
-def test_cancelled_backup_is_not_a_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_cancelled_backup_is_not_a_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     stub_subprocess(monkeypatch, "import time; time.sleep(60)")
 
-    async def run() -> None:
-        scheduler = make_scheduler(tmp_path, at(9))
-        assert scheduler.state().overdue, "the first storage node warns that no folder is set"
-        with pytest.raises(NodeError, match="No backup folder"):
-            scheduler.start_backup()
-        await scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+    scheduler = make_scheduler(tmp_path, at(9))
+    assert scheduler.state().overdue, "the first storage node warns that no folder is set"
+    with pytest.raises(NodeError, match="No backup folder"):
         scheduler.start_backup()
-        await asyncio.sleep(0)
-        await scheduler.close()
-        assert (scheduler.running, scheduler.plan.failed_ms, scheduler.plan.error) == (None, 0, "")
-        await scheduler.configure(ConfigureBackup("", 2, 3, True))
-        assert not scheduler.state().overdue
-
-    asyncio.run(run())
+    await scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+    scheduler.start_backup()
+    await asyncio.sleep(0)
+    await scheduler.close()
+    assert (scheduler.running, scheduler.plan.failed_ms, scheduler.plan.error) == (None, 0, "")
+    await scheduler.configure(ConfigureBackup("", 2, 3, True))
+    assert not scheduler.state().overdue
 
 
 def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -293,15 +294,17 @@ def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: p
 @pytest.mark.parametrize(
     ("folder", "hour", "keep"), [("share", 2, 3), (SHARE, 24, 3), (SHARE, 2, 0), (SHARE * 400, 2, 3)]
 )
-def test_invalid_settings_are_rejected(tmp_path: Path, folder: str, hour: int, keep: int) -> None:
+@async_test
+async def test_invalid_settings_are_rejected(tmp_path: Path, folder: str, hour: int, keep: int) -> None:
     with pytest.raises(NodeError):
-        asyncio.run(make_scheduler(tmp_path, at(9)).configure(ConfigureBackup(folder, hour, keep, False)))
+        await make_scheduler(tmp_path, at(9)).configure(ConfigureBackup(folder, hour, keep, False))
     assert plans.load(tmp_path) == BackupPlan()
 
 
 @pytest.mark.parametrize("name", ["../x.list", "a/b.list", "..\\x"])
-def test_verification_rejects_paths_outside_the_folder(tmp_path: Path, name: str) -> None:
+@async_test
+async def test_verification_rejects_paths_outside_the_folder(tmp_path: Path, name: str) -> None:
     scheduler = make_scheduler(tmp_path, at(9))
-    asyncio.run(scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False)))
+    await scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
     with pytest.raises(NodeError, match="not found"):
         scheduler.start_verification(name)

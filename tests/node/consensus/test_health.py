@@ -1,6 +1,5 @@
 """Node health: outdated versions, divergent state, saved evidence and fork alarms."""
 
-import asyncio
 import json
 from pathlib import Path
 from typing import Any
@@ -22,6 +21,7 @@ from lms_desktop.school.outcomes import Outcome
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.raft_hosts import HostNode, host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import make_gossipers
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 DAY_MS = 24 * 3_600_000
@@ -88,100 +88,90 @@ def test_segment_repair_clears_only_the_halt_it_caused() -> None:
 
 
 @pytest.mark.parametrize(("count", "wrong"), [(2, 1), (4, 2)])
-def test_even_split_stops_writes_until_resolved(tmp_path: Path, count: int, wrong: int) -> None:
-    async def main() -> None:
-        async with host_cluster(tmp_path, count) as nodes:
-            gossipers, ledgers = make_gossipers(nodes)
-            leader = await wait_for_leader(nodes)
-            await leader.propose(b"before")
-            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
-            for ledger in ledgers[:wrong]:
-                ledger.is_divergent = True
+@async_test
+async def test_even_split_stops_writes_until_resolved(tmp_path: Path, count: int, wrong: int) -> None:
+    async with host_cluster(tmp_path, count) as nodes:
+        gossipers, ledgers = make_gossipers(nodes)
+        leader = await wait_for_leader(nodes)
+        await leader.propose(b"before")
+        await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+        for ledger in ledgers[:wrong]:
+            ledger.is_divergent = True
 
-            def nodes_with_alarm(kind: Alarm) -> list[HostNode]:
-                for gossip in gossipers:
-                    gossip.tick()
-                return [node for node in nodes if kind in node.host.alarms]
+        def nodes_with_alarm(kind: Alarm) -> list[HostNode]:
+            for gossip in gossipers:
+                gossip.tick()
+            return [node for node in nodes if kind in node.host.alarms]
 
-            await eventually(lambda: len(nodes_with_alarm(Alarm.VOTERS_SPLIT)) == count)
-            await eventually(lambda: not any(node.host.is_leader for node in nodes))
-            assert not any(node.host.health.can_apply for node in nodes)
-            for ledger in ledgers[:wrong]:
-                ledger.is_divergent = False
-            await eventually(lambda: not nodes_with_alarm(Alarm.VOTERS_SPLIT))
-            assert not nodes_with_alarm(Alarm.STATE_DIVERGED)
-            await (await wait_for_leader(nodes)).propose(b"after")
-
-    asyncio.run(main())
+        await eventually(lambda: len(nodes_with_alarm(Alarm.VOTERS_SPLIT)) == count)
+        await eventually(lambda: not any(node.host.is_leader for node in nodes))
+        assert not any(node.host.health.can_apply for node in nodes)
+        for ledger in ledgers[:wrong]:
+            ledger.is_divergent = False
+        await eventually(lambda: not nodes_with_alarm(Alarm.VOTERS_SPLIT))
+        assert not nodes_with_alarm(Alarm.STATE_DIVERGED)
+        await (await wait_for_leader(nodes)).propose(b"after")
 
 
-def test_claim_from_before_rebuild_is_discarded(tmp_path: Path) -> None:
+@async_test
+async def test_claim_from_before_rebuild_is_discarded(tmp_path: Path) -> None:
     """A halted node never reaches the claimed index, and would treat the peer as divergent forever."""
 
-    async def main() -> None:
-        async with host_cluster(tmp_path, 2) as nodes:
-            (right, wrong), ledgers = make_gossipers(nodes)
-            leader = await wait_for_leader(nodes)
-            await leader.propose(b"x")
-            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
-            ledgers[1].is_divergent = True
+    async with host_cluster(tmp_path, 2) as nodes:
+        (right, wrong), ledgers = make_gossipers(nodes)
+        leader = await wait_for_leader(nodes)
+        await leader.propose(b"x")
+        await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+        ledgers[1].is_divergent = True
 
-            def split(applied: int) -> bool:
-                ledgers[1].claimed_index = applied
-                for gossip in (right, wrong):
-                    gossip.tick()
-                return Alarm.VOTERS_SPLIT in nodes[0].host.alarms
+        def split(applied: int) -> bool:
+            ledgers[1].claimed_index = applied
+            for gossip in (right, wrong):
+                gossip.tick()
+            return Alarm.VOTERS_SPLIT in nodes[0].host.alarms
 
-            await eventually(lambda: split(2))
-            await eventually(lambda: split(99) and right.reports[2].status.applied == 99)
-            await eventually(lambda: not split(0))
-
-    asyncio.run(main())
+        await eventually(lambda: split(2))
+        await eventually(lambda: split(99) and right.reports[2].status.applied == 99)
+        await eventually(lambda: not split(0))
 
 
-def test_only_the_divergent_voter_stops_applying(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with host_cluster(tmp_path, 4) as nodes:
-            gossipers, ledgers = make_gossipers(nodes)
-            leader = await wait_for_leader(nodes)
-            await leader.propose(b"x")
-            ledgers[0].is_divergent = True
+@async_test
+async def test_only_the_divergent_voter_stops_applying(tmp_path: Path) -> None:
+    async with host_cluster(tmp_path, 4) as nodes:
+        gossipers, ledgers = make_gossipers(nodes)
+        leader = await wait_for_leader(nodes)
+        await leader.propose(b"x")
+        ledgers[0].is_divergent = True
 
-            def is_detected() -> bool:
-                for gossip in gossipers:
-                    gossip.tick()
-                return not nodes[0].host.health.can_apply and all(
-                    1 in item.divergent for item in gossipers[1:]
-                )
+        def is_detected() -> bool:
+            for gossip in gossipers:
+                gossip.tick()
+            return not nodes[0].host.health.can_apply and all(1 in item.divergent for item in gossipers[1:])
 
-            await eventually(is_detected)
-            assert all(node.host.health.can_apply for node in nodes[1:])
-
-    asyncio.run(main())
+        await eventually(is_detected)
+        assert all(node.host.health.can_apply for node in nodes[1:])
 
 
-def test_conflict_with_leader_stops_nothing_and_majority_clears_it(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with host_cluster(tmp_path, 3) as nodes:
-            gossipers, ledgers = make_gossipers(nodes)
-            leader = await wait_for_leader(nodes)
-            await leader.propose(b"x")
-            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
-            index = leader.state_machine.applied
-            for node in nodes:
-                node.host.health.on_divergence(Divergence(1, 1, index, bytes(32), bytes(32)))
-            assert all(node.host.health.can_apply for node in nodes)
-            ledgers[0].is_divergent = True
+@async_test
+async def test_conflict_with_leader_stops_nothing_and_majority_clears_it(tmp_path: Path) -> None:
+    async with host_cluster(tmp_path, 3) as nodes:
+        gossipers, ledgers = make_gossipers(nodes)
+        leader = await wait_for_leader(nodes)
+        await leader.propose(b"x")
+        await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+        index = leader.state_machine.applied
+        for node in nodes:
+            node.host.health.on_divergence(Divergence(1, 1, index, bytes(32), bytes(32)))
+        assert all(node.host.health.can_apply for node in nodes)
+        ledgers[0].is_divergent = True
 
-            def cleared() -> bool:
-                for gossip in gossipers:
-                    gossip.tick()
-                return not any(Alarm.LOG_DIVERGED in node.host.alarms for node in nodes[1:])
+        def cleared() -> bool:
+            for gossip in gossipers:
+                gossip.tick()
+            return not any(Alarm.LOG_DIVERGED in node.host.alarms for node in nodes[1:])
 
-            await eventually(cleared)
-            assert Alarm.LOG_DIVERGED in nodes[0].host.alarms, "the majority disagrees with this node"
-
-    asyncio.run(main())
+        await eventually(cleared)
+        assert Alarm.LOG_DIVERGED in nodes[0].host.alarms, "the majority disagrees with this node"
 
 
 # --- Evidence ---

@@ -13,6 +13,7 @@ from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.protocol.latest_values import MAX_BATCH_VALUES, FetchValues, GetValues, PutStatus, ValueTimes
 from lms_desktop.trust.latest_value import LatestValue
 from tests.node.latest_values.values import CLUSTER, KEY, value
+from tests.support.async_tests import async_test
 from tests.support.timeouts import WAIT_S
 
 
@@ -55,68 +56,60 @@ async def open_pair(folder: Path) -> AsyncIterator[Pair]:
             await part.close()
 
 
-def test_only_missing_and_newer_values_are_copied(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with open_pair(tmp_path) as pair:
-            values = [value(author=author) for author in range(1, MAX_BATCH_VALUES + 10)]
-            await asyncio.gather(*(pair.theirs.put(new, KEY.public) for new in values))
-            await pair.ours.put(value(counter=2), KEY.public)
-            assert not pair.repair.is_compared
-            assert value(counter=2).raw in await pair.run_round()
-            await pair.theirs.put(value(counter=3), KEY.public)
-            assert value(counter=3).raw in await pair.run_round()
-            assert len(pair.ours.contents() or ()) == pair.fetched == len(values)
-            assert (pair.repair.is_compared, pair.repair.missing) == (True, 0)
-
-    asyncio.run(run())
+@async_test
+async def test_only_missing_and_newer_values_are_copied(tmp_path: Path) -> None:
+    async with open_pair(tmp_path) as pair:
+        values = [value(author=author) for author in range(1, MAX_BATCH_VALUES + 10)]
+        await asyncio.gather(*(pair.theirs.put(new, KEY.public) for new in values))
+        await pair.ours.put(value(counter=2), KEY.public)
+        assert not pair.repair.is_compared
+        assert value(counter=2).raw in await pair.run_round()
+        await pair.theirs.put(value(counter=3), KEY.public)
+        assert value(counter=3).raw in await pair.run_round()
+        assert len(pair.ours.contents() or ()) == pair.fetched == len(values)
+        assert (pair.repair.is_compared, pair.repair.missing) == (True, 0)
 
 
-def test_copies_keep_their_age_and_their_order_of_arrival(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with open_pair(tmp_path) as pair:
-            first, second = value(slot=b"1", attempt=5), value(slot=b"2", attempt=5)
-            for new in (first, second):
-                await pair.theirs.put(new, KEY.public)
-                pair.now += 10_000
-            await pair.ours.put(first, KEY.public)  # pushed late, because this machine was off
-            assert await pair.run_round() == {
-                first.raw: ValueTimes(0, 20_000, 10_000),
-                second.raw: ValueTimes(10_000, 10_000),
-            }
-
-    asyncio.run(run())
+@async_test
+async def test_copies_keep_their_age_and_their_order_of_arrival(tmp_path: Path) -> None:
+    async with open_pair(tmp_path) as pair:
+        first, second = value(slot=b"1", attempt=5), value(slot=b"2", attempt=5)
+        for new in (first, second):
+            await pair.theirs.put(new, KEY.public)
+            pair.now += 10_000
+        await pair.ours.put(first, KEY.public)  # pushed late, because this machine was off
+        assert await pair.run_round() == {
+            first.raw: ValueTimes(0, 20_000, 10_000),
+            second.raw: ValueTimes(10_000, 10_000),
+        }
 
 
-def test_values_that_cannot_be_copied_are_counted_and_starve_no_others(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with open_pair(tmp_path) as pair:
-            pair.refused = {bytes([slot]) for slot in range(10)}
-            for slot in range(11):
-                await pair.theirs.put(value(slot=bytes([slot])), KEY.public)
-            assert (len(await pair.run_round()), pair.repair.missing) == (1, 10)
-            pair.refused.remove(bytes([9]))
-            await pair.run_round()
-            assert (len(await pair.run_round()), pair.repair.missing) == (2, 9)
-
-    asyncio.run(run())
+@async_test
+async def test_values_that_cannot_be_copied_are_counted_and_starve_no_others(tmp_path: Path) -> None:
+    async with open_pair(tmp_path) as pair:
+        pair.refused = {bytes([slot]) for slot in range(10)}
+        for slot in range(11):
+            await pair.theirs.put(value(slot=bytes([slot])), KEY.public)
+        assert (len(await pair.run_round()), pair.repair.missing) == (1, 10)
+        pair.refused.remove(bytes([9]))
+        await pair.run_round()
+        assert (len(await pair.run_round()), pair.repair.missing) == (2, 9)
 
 
-def test_full_disk_during_repair_loses_nothing(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with open_pair(tmp_path) as pair:
-            newer = value(counter=2, ciphertext=bytes(100_000))
-            await pair.ours.put(value(), KEY.public)
-            await pair.theirs.put(newer, KEY.public)
-            load = pair.ours._load
+@async_test
+async def test_full_disk_during_repair_loses_nothing(tmp_path: Path) -> None:
+    async with open_pair(tmp_path) as pair:
+        newer = value(counter=2, ciphertext=bytes(100_000))
+        await pair.ours.put(value(), KEY.public)
+        await pair.theirs.put(newer, KEY.public)
+        load = pair.ours._load
 
-            def limit(db: Any) -> Any:
-                db.execute("PRAGMA max_page_count = 1")  # Growing now fails with SQLITE_FULL.
-                return db
+        def limit(db: Any) -> Any:
+            db.execute("PRAGMA max_page_count = 1")  # Growing now fails with SQLITE_FULL.
+            return db
 
-            await pair.ours._run(limit)
-            pair.ours._load = lambda: limit(load())  # type: ignore[method-assign]
-            assert (list(await pair.run_round()), pair.repair.missing) == ([value().raw], 1)
-            del pair.ours._load
-            assert (list(await pair.run_round()), pair.repair.missing) == ([newer.raw], 0)
-
-    asyncio.run(run())
+        await pair.ours._run(limit)
+        pair.ours._load = lambda: limit(load())  # type: ignore[method-assign]
+        assert (list(await pair.run_round()), pair.repair.missing) == ([value().raw], 1)
+        del pair.ours._load
+        assert (list(await pair.run_round()), pair.repair.missing) == ([newer.raw], 0)

@@ -11,6 +11,7 @@ from lms_desktop.protocol.latest_values import GetValues, PutStatus
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import SigningKey
 from tests.node.latest_values.values import CLUSTER, KEY, value
+from tests.support.async_tests import async_test
 
 DEFAULT_QUOTA = ValueQuota()
 
@@ -78,14 +79,12 @@ def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str
     assert put_all(tmp_path)[1] == (values if part == "index" else values[:4] + values[5:])
 
 
-def test_request_during_shutdown_does_not_leave_the_database_open(tmp_path: Path) -> None:
-    async def run() -> None:
-        store = ValueStore(tmp_path, CLUSTER, lambda: 0, DEFAULT_QUOTA)
-        requested = threading.Event()
-        store._worker.submit(requested.wait)  # keeps `close` from finishing before the request arrives
-        both = asyncio.gather(store.close(), store.read(GetValues("test", 1, 0)))
-        asyncio.get_running_loop().call_soon(requested.set)
-        await both
-        assert store.contents() is None
-
-    asyncio.run(run())
+@async_test
+async def test_request_during_shutdown_does_not_leave_the_database_open(tmp_path: Path) -> None:
+    store = ValueStore(tmp_path, CLUSTER, lambda: 0, DEFAULT_QUOTA)
+    requested = threading.Event()
+    store._worker.submit(requested.wait)  # keeps `close` from finishing before the request arrives
+    both = asyncio.gather(store.close(), store.read(GetValues("test", 1, 0)))
+    asyncio.get_running_loop().call_soon(requested.set)
+    await both
+    assert store.contents() is None

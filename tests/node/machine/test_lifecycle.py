@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
+from tests.support.async_tests import async_test
 
 TRANSITIONS = {
     MachineState.FRESH: "joining, member, guest, left behind, rebuilding",
@@ -31,12 +32,10 @@ def test_only_listed_transitions_are_allowed(before: MachineState) -> None:
             assert lifecycle.state is before
 
 
-def test_requesting_a_restart_ends_the_lifecycle() -> None:
-    async def run() -> None:
-        lifecycle = Lifecycle(MachineState.MEMBER)
-        lifecycle.restart()
-        assert lifecycle.state is MachineState.REBUILDING
-        async with asyncio.timeout(60):
-            await lifecycle.wait_for_stop()
-
-    asyncio.run(run())
+@async_test
+async def test_requesting_a_restart_ends_the_lifecycle() -> None:
+    lifecycle = Lifecycle(MachineState.MEMBER)
+    lifecycle.restart()
+    assert lifecycle.state is MachineState.REBUILDING
+    async with asyncio.timeout(60):
+        await lifecycle.wait_for_stop()

@@ -21,6 +21,7 @@ from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure
 from tests.node.log_builder import LogBuilder
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 FIRST, OTHERS = 2, (4, 6)
@@ -94,68 +95,62 @@ async def storage_nodes(
             await endpoint.close()
 
 
-def test_peers_not_yet_in_the_ledger_are_retained(tmp_path: Path) -> None:
+@async_test
+async def test_peers_not_yet_in_the_ledger_are_retained(tmp_path: Path) -> None:
     """Otherwise a rebuilding node would drop every peer that joined after it, and could not catch up."""
 
-    async def main() -> None:
-        async with storage_nodes(tmp_path, remembered=(5, 99)) as (_, (first, *_others)):
-            assert {*first.endpoint.transport.peers} == {*OTHERS, 5, 99}
-            await eventually(lambda: first.ledger.is_enrolled(OTHERS[-1]))
-            assert {*first.endpoint.transport.peers} == {*OTHERS, 99}
-
-    asyncio.run(main())
+    async with storage_nodes(tmp_path, remembered=(5, 99)) as (_, (first, *_others)):
+        assert {*first.endpoint.transport.peers} == {*OTHERS, 5, 99}
+        await eventually(lambda: first.ledger.is_enrolled(OTHERS[-1]))
+        assert {*first.endpoint.transport.peers} == {*OTHERS, 99}
 
 
-def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with storage_nodes(tmp_path) as (membership, (first, *others)):
-            await eventually(
-                lambda: first.host.is_leader and first.host.applied == first.host.raft.log.last.index
-            )
-            ledger = first.host.applied
-            for node in others:
-                node.holds_upto = lambda: ledger - 1
+@async_test
+async def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: Path) -> None:
+    async with storage_nodes(tmp_path) as (membership, (first, *others)):
+        await eventually(
+            lambda: first.host.is_leader and first.host.applied == first.host.raft.log.last.index
+        )
+        ledger = first.host.applied
+        for node in others:
+            node.holds_upto = lambda: ledger - 1
 
-            async def tick() -> None:
-                """Simulate one second: all nodes gossip, then the leader updates membership."""
-                since = now_ms()
+        async def tick() -> None:
+            """Simulate one second: all nodes gossip, then the leader updates membership."""
+            since = now_ms()
 
-                def has_gossiped() -> bool:
-                    for node in (first, *others):
-                        node.gossip.tick()
-                    news = first.gossip.reports
-                    return all(machine in news and news[machine].received_ms > since for machine in OTHERS)
+            def has_gossiped() -> bool:
+                for node in (first, *others):
+                    node.gossip.tick()
+                news = first.gossip.reports
+                return all(machine in news and news[machine].received_ms > since for machine in OTHERS)
 
-                await eventually(has_gossiped)
-                membership.tick()
+            await eventually(has_gossiped)
+            membership.tick()
 
-            for _ in range(STABILIZATION_TICKS + 3):
+        for _ in range(STABILIZATION_TICKS + 3):
+            await tick()
+        assert first.host.applied == ledger
+        assert (*first.host.voters,) == (FIRST,)
+
+        for node in others:
+            node.holds_upto = lambda: first.host.applied
+        async with asyncio.timeout(120):
+            while {*first.host.voters} != {FIRST, *OTHERS}:
                 await tick()
-            assert first.host.applied == ledger
-            assert (*first.host.voters,) == (FIRST,)
-
-            for node in others:
-                node.holds_upto = lambda: first.host.applied
-            async with asyncio.timeout(120):
-                while {*first.host.voters} != {FIRST, *OTHERS}:
-                    await tick()
-
-    asyncio.run(main())
 
 
-def test_a_newly_committed_address_replaces_one_learned_earlier(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with storage_nodes(tmp_path) as (_, (first, other, _third)):
-            await eventually(lambda: first.host.is_leader and first.ledger.is_enrolled(OTHERS[-1]))
-            number, identity = other.endpoint.number, other.endpoint.identity
-            assert first.endpoint.transport.peers[number].port == other.endpoint.port
-            assert first.ledger.cluster_id is not None
+@async_test
+async def test_a_newly_committed_address_replaces_one_learned_earlier(tmp_path: Path) -> None:
+    async with storage_nodes(tmp_path) as (_, (first, other, _third)):
+        await eventually(lambda: first.host.is_leader and first.ledger.is_enrolled(OTHERS[-1]))
+        number, identity = other.endpoint.number, other.endpoint.identity
+        assert first.endpoint.transport.peers[number].port == other.endpoint.port
+        assert first.ledger.cluster_id is not None
 
-            moved = MachineAddress("127.0.0.1", 9, 10, identity.incarnation, supported_rules_version())
-            envelope = Envelope(number, bytes(16), 0, moved.KIND, moved.body())
-            signed = envelope.sign(first.ledger.cluster_id, identity.signing)
-            first.host.propose(encode_payload(signed.raw), lambda _: None)
+        moved = MachineAddress("127.0.0.1", 9, 10, identity.incarnation, supported_rules_version())
+        envelope = Envelope(number, bytes(16), 0, moved.KIND, moved.body())
+        signed = envelope.sign(first.ledger.cluster_id, identity.signing)
+        first.host.propose(encode_payload(signed.raw), lambda _: None)
 
-            await eventually(lambda: first.endpoint.transport.peers[number].port == 9)
-
-    asyncio.run(main())
+        await eventually(lambda: first.endpoint.transport.peers[number].port == 9)

@@ -30,6 +30,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
 from tests.node.log_builder import Author, LedgerReplica, LogBuilder
 from tests.node.outbox.items import DURABLE, PENDING, REJECTED, StateAndCode, fill_outbox
+from tests.support.async_tests import async_test
 
 STALE = (ItemState.REJECTED, Outcome.STALE_EPOCH)
 
@@ -98,7 +99,8 @@ def test_rejected_submission_is_requeued_so_that_its_notice_returns(tmp_path: Pa
     assert asyncio.run(read_states(tmp_path)) == {(author.client_session, 0): PENDING}
 
 
-def test_items_after_a_stale_item_are_stale(tmp_path: Path) -> None:
+@async_test
+async def test_items_after_a_stale_item_are_stale(tmp_path: Path) -> None:
     school = LogBuilder()
     intact, broken, truncated = (school.author(1, school.admin.key) for _ in range(3))
     read_marker, admin_command = MaterialRead(7, 7), PersonSetActive(4, True)
@@ -111,9 +113,9 @@ def test_items_after_a_stale_item_are_stale(tmp_path: Path) -> None:
         (truncated, 3, read_marker, PENDING),  # its accepted predecessors may be lost
     ]
     (tmp_path / "archive").mkdir()
-    asyncio.run(fill_outbox(tmp_path, school, items))
+    await fill_outbox(tmp_path, school, items)
     epoch_migration.migrate_outbox(tmp_path, tmp_path / "archive", empty_ledger)
-    assert asyncio.run(read_states(tmp_path)) == {
+    assert await read_states(tmp_path) == {
         (intact.client_session, 0): PENDING,
         (intact.client_session, 1): PENDING,
         (broken.client_session, 0): PENDING,
@@ -137,25 +139,27 @@ def test_lost_authors_command_is_rejected_after_number_reuse() -> None:
 
 
 @pytest.mark.parametrize(("epoch", "expected"), [(1, DURABLE), (2, PENDING)])
-def test_resync_migrates_the_outbox_only_for_a_new_epoch(
+@async_test
+async def test_resync_migrates_the_outbox_only_for_a_new_epoch(
     tmp_path: Path, epoch: int, expected: StateAndCode
 ) -> None:
     school, machine = LogBuilder(), ClusterInfo(bytes(32), 1, 2, {})
     author = school.author(1, school.admin.key)
-    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)]))
+    await fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)])
     cluster_file.save_cluster_info(tmp_path, machine)
     archive.schedule_resync(tmp_path, replace(machine, epoch=epoch))
     archive.archive_if_scheduled(tmp_path)
-    assert asyncio.run(read_states(tmp_path)) == {(author.client_session, 0): expected}
+    assert await read_states(tmp_path) == {(author.client_session, 0): expected}
 
 
 @pytest.mark.parametrize("where", ["before a move", "after school.json moved"])
-def test_migration_survives_a_crash_while_archiving(
+@async_test
+async def test_migration_survives_a_crash_while_archiving(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
     school, machine = LogBuilder(), ClusterInfo(bytes(32), 1, 2, {})
     author = school.author(1, school.admin.key)
-    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)]))
+    await fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)])
     cluster_file.save_cluster_info(tmp_path, machine)
     archive.schedule_resync(tmp_path, replace(machine, epoch=2))
 
@@ -170,7 +174,7 @@ def test_migration_survives_a_crash_while_archiving(
         with pytest.raises(KeyboardInterrupt):
             archive.archive_if_scheduled(tmp_path)
     archive.archive_if_scheduled(tmp_path)
-    assert asyncio.run(read_states(tmp_path)) == {(author.client_session, 0): PENDING}
+    assert await read_states(tmp_path) == {(author.client_session, 0): PENDING}
 
 
 def test_old_receipts_move_to_the_earlier_epoch_table(tmp_path: Path) -> None:
@@ -195,17 +199,18 @@ def test_old_receipts_move_to_the_earlier_epoch_table(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
-def test_handoff_outbox_is_migrated_too(tmp_path: Path) -> None:
+@async_test
+async def test_handoff_outbox_is_migrated_too(tmp_path: Path) -> None:
     school, machine = LogBuilder(), ClusterInfo(bytes(32), 1, 2, {})
     authors = [school.author(1, school.admin.key) for _ in range(2)]
     (tmp_path / HANDOFF_DIR).mkdir()
     items = [(authors[0], 0, Void(), PENDING), (authors[1], 0, PersonSetRole(4, Role.ADMINISTRATOR), PENDING)]
-    asyncio.run(fill_outbox(tmp_path / HANDOFF_DIR, school, items))
+    await fill_outbox(tmp_path / HANDOFF_DIR, school, items)
     cluster_file.save_cluster_info(tmp_path, machine)
     archive.schedule_resync(tmp_path, replace(machine, epoch=2))
     archive.archive_if_scheduled(tmp_path)
     expected = {(authors[0].client_session, 0): PENDING, (authors[1].client_session, 0): STALE}
-    assert asyncio.run(read_states(tmp_path / HANDOFF_DIR)) == expected
+    assert await read_states(tmp_path / HANDOFF_DIR) == expected
 
 
 def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
@@ -246,10 +251,11 @@ def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
     assert asyncio.run(read_states(archive_folder))[lost.client_session, 0] == DURABLE
 
 
-def test_a_copy_that_a_power_cut_interrupted_is_made_again(tmp_path: Path) -> None:
+@async_test
+async def test_a_copy_that_a_power_cut_interrupted_is_made_again(tmp_path: Path) -> None:
     school = LogBuilder()
     author = school.author(school.admin.number, school.admin.key)
-    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, PersonSetActive(4, False), PENDING)]))
+    await fill_outbox(tmp_path, school, [(author, 0, PersonSetActive(4, False), PENDING)])
     folder = archive.create_archive_folder(tmp_path)
 
     def cut_power(_sql: str, paths: tuple[str]) -> None:
@@ -259,4 +265,4 @@ def test_a_copy_that_a_power_cut_interrupted_is_made_again(tmp_path: Path) -> No
     with patch.object(outbox_db, "connect", return_value=Mock(execute=cut_power)), suppress(OSError):
         epoch_migration.migrate_outbox(tmp_path, folder, empty_ledger)
     epoch_migration.migrate_outbox(tmp_path, folder, empty_ledger)
-    assert list(asyncio.run(read_states(folder)).values()) == [PENDING]
+    assert list((await read_states(folder)).values()) == [PENDING]

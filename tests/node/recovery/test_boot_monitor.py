@@ -19,6 +19,7 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery.boot_monitor import BootMonitor
 from lms_desktop.protocol.peers import KnownBoot
 from tests.node.recovery.boots import BOOT, IDENTITY, LATER_NONCE, ME
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -66,61 +67,53 @@ def make_monitor(
     ],
     ids=["all honest", "the highest number", "a jump too far", "the largest jump"],
 )
-def test_voter_cannot_inflate_the_boot_counter(
+@async_test
+async def test_voter_cannot_inflate_the_boot_counter(
     tmp_path: Path, responses: dict[int, int | None], known: int
 ) -> None:
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor = make_monitor(tmp_path, responses, restarted.set)
-        monitor.start()
-        await eventually(restarted.is_set)
-        await monitor.close()
-        assert identities.read_next_boot(tmp_path) == known + 1
-
-    asyncio.run(scenario())
+    restarted = asyncio.Event()
+    monitor = make_monitor(tmp_path, responses, restarted.set)
+    monitor.start()
+    await eventually(restarted.is_set)
+    await monitor.close()
+    assert identities.read_next_boot(tmp_path) == known + 1
 
 
-def test_implausible_response_does_not_count_towards_a_majority(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor = make_monitor(tmp_path, {2: boots.MAX_BOOT, 3: 10, 4: None}, restarted.set)
-        monitor._accepted_at = asyncio.get_running_loop().time()
-        await monitor._poll()
-        assert not restarted.is_set()
-
-    asyncio.run(scenario())
+@async_test
+async def test_implausible_response_does_not_count_towards_a_majority(tmp_path: Path) -> None:
+    restarted = asyncio.Event()
+    monitor = make_monitor(tmp_path, {2: boots.MAX_BOOT, 3: 10, 4: None}, restarted.set)
+    monitor._accepted_at = asyncio.get_running_loop().time()
+    await monitor._poll()
+    assert not restarted.is_set()
 
 
-def test_remaining_voters_decide_when_most_are_gone(tmp_path: Path) -> None:
+@async_test
+async def test_remaining_voters_decide_when_most_are_gone(tmp_path: Path) -> None:
     timeouts = Timeouts(boot_check_retry_s=0.01, boot_check_quorum_timeout_s=0.1)
 
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor = make_monitor(
-            tmp_path, {ME: None, 2: 12, 3: 10, 4: None, 5: None}, restarted.set, timeouts=timeouts
-        )
-        monitor.start()
-        await eventually(restarted.is_set)
-        await monitor.close()
-        assert identities.read_next_boot(tmp_path) == 12 + 1
-
-    asyncio.run(scenario())
+    restarted = asyncio.Event()
+    monitor = make_monitor(
+        tmp_path, {ME: None, 2: 12, 3: 10, 4: None, 5: None}, restarted.set, timeouts=timeouts
+    )
+    monitor.start()
+    await eventually(restarted.is_set)
+    await monitor.close()
+    assert identities.read_next_boot(tmp_path) == 12 + 1
 
 
-def test_unconfirmed_boot_rejected_by_the_leader_takes_new_incarnation(tmp_path: Path) -> None:
+@async_test
+async def test_unconfirmed_boot_rejected_by_the_leader_takes_new_incarnation(tmp_path: Path) -> None:
     timeouts = Timeouts(boot_check_retry_s=0.01, boot_check_quorum_timeout_s=0.1)
 
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor = make_monitor(tmp_path, {ME: None, 2: 12, 3: BOOT}, restarted.set, timeouts=timeouts)
-        monitor.start()
-        await eventually(restarted.is_set)
-        await monitor.close()
-        after = identities.start_boot(tmp_path, ())
-        assert after.boot == 12 + 1
-        assert after.incarnation != IDENTITY.incarnation
-
-    asyncio.run(scenario())
+    restarted = asyncio.Event()
+    monitor = make_monitor(tmp_path, {ME: None, 2: 12, 3: BOOT}, restarted.set, timeouts=timeouts)
+    monitor.start()
+    await eventually(restarted.is_set)
+    await monitor.close()
+    after = identities.start_boot(tmp_path, ())
+    assert after.boot == 12 + 1
+    assert after.incarnation != IDENTITY.incarnation
 
 
 async def confirmed_monitor(
@@ -134,45 +127,39 @@ async def confirmed_monitor(
 
 
 @pytest.mark.parametrize("leader", [3, None, 2], ids=["it leads", "nobody leads", "the leader is silent"])
-def test_confirmed_boot_restarts_for_a_required_voter(tmp_path: Path, leader: int | None) -> None:
+@async_test
+async def test_confirmed_boot_restarts_for_a_required_voter(tmp_path: Path, leader: int | None) -> None:
     timeouts = Timeouts(boot_check_quorum_timeout_s=0.1, boot_check_learner_interval_s=0.01)
 
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor, host = await confirmed_monitor(tmp_path, restarted, timeouts=timeouts)
-        host.leader, host.transport.responses[2] = leader, None
-        monitor.start()
-        await eventually(restarted.is_set)
-        await monitor.close()
-        after = identities.start_boot(tmp_path, ())
-        assert (after.boot, after.incarnation) == (BOOT + 1, IDENTITY.incarnation)
-
-    asyncio.run(scenario())
+    restarted = asyncio.Event()
+    monitor, host = await confirmed_monitor(tmp_path, restarted, timeouts=timeouts)
+    host.leader, host.transport.responses[2] = leader, None
+    monitor.start()
+    await eventually(restarted.is_set)
+    await monitor.close()
+    after = identities.start_boot(tmp_path, ())
+    assert (after.boot, after.incarnation) == (BOOT + 1, IDENTITY.incarnation)
 
 
 @pytest.mark.parametrize("leader", [2, ME])
-def test_single_voter_cannot_force_a_restart_while_another_leads(tmp_path: Path, leader: int) -> None:
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor, host = await confirmed_monitor(tmp_path, restarted)
-        host.leader = leader
-        monitor._accepted_at = -math.inf
-        await asyncio.wait_for(monitor._poll(), WAIT_S)
-        assert not restarted.is_set()
-
-    asyncio.run(scenario())
+@async_test
+async def test_single_voter_cannot_force_a_restart_while_another_leads(tmp_path: Path, leader: int) -> None:
+    restarted = asyncio.Event()
+    monitor, host = await confirmed_monitor(tmp_path, restarted)
+    host.leader = leader
+    monitor._accepted_at = -math.inf
+    await asyncio.wait_for(monitor._poll(), WAIT_S)
+    assert not restarted.is_set()
 
 
-def test_clone_seen_by_a_minority_is_not_evicted(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        restarted = asyncio.Event()
-        monitor, host = await confirmed_monitor(tmp_path, restarted)
-        host.leader, host.transport.responses = None, {2: 12, 3: None}
-        monitor._accepted_at = -math.inf
-        await asyncio.wait_for(monitor._poll(), WAIT_S)
-        assert not restarted.is_set()
-
-    asyncio.run(scenario())
+@async_test
+async def test_clone_seen_by_a_minority_is_not_evicted(tmp_path: Path) -> None:
+    restarted = asyncio.Event()
+    monitor, host = await confirmed_monitor(tmp_path, restarted)
+    host.leader, host.transport.responses = None, {2: 12, 3: None}
+    monitor._accepted_at = -math.inf
+    await asyncio.wait_for(monitor._poll(), WAIT_S)
+    assert not restarted.is_set()
 
 
 def test_largest_allowed_jump_is_accepted_by_voters(tmp_path: Path) -> None:
@@ -185,27 +172,27 @@ def test_largest_allowed_jump_is_accepted_by_voters(tmp_path: Path) -> None:
         assert registry.observe(ME, run) is boots.BootStatus.NEW
 
 
-def test_polling_and_saving_survive_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_polling_and_saving_survive_a_full_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     timeouts = Timeouts(boot_check_retry_s=0.01, boot_save_interval_s=0.01)
 
-    async def scenario() -> None:
-        tries: list[int] = []
-        saves: list[int] = []
+    tries: list[int] = []
+    saves: list[int] = []
 
-        def full(folder: Path, identity: MachineIdentity, *, above_boot: int) -> None:
-            tries.append(above_boot)
-            if len(tries) < 3:
-                raise OSError("no space left on device")
-
-        def fail() -> None:
-            saves.append(1)
+    def full(folder: Path, identity: MachineIdentity, *, above_boot: int) -> None:
+        tries.append(above_boot)
+        if len(tries) < 3:
             raise OSError("no space left on device")
 
-        monkeypatch.setattr(identities, "renew_incarnation", full)
-        monitor = make_monitor(tmp_path, {2: 12, 3: 12}, lambda: None, timeouts=timeouts)
-        monkeypatch.setattr(monitor, "_reset_peer_alarm", fail)
-        monitor.start()
-        await eventually(lambda: len(tries) == 3 and len(saves) >= 3)
-        await monitor.close()
+    def fail() -> None:
+        saves.append(1)
+        raise OSError("no space left on device")
 
-    asyncio.run(scenario())
+    monkeypatch.setattr(identities, "renew_incarnation", full)
+    monitor = make_monitor(tmp_path, {2: 12, 3: 12}, lambda: None, timeouts=timeouts)
+    monkeypatch.setattr(monitor, "_reset_peer_alarm", fail)
+    monitor.start()
+    await eventually(lambda: len(tries) == 3 and len(saves) >= 3)
+    await monitor.close()

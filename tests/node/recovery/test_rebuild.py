@@ -19,6 +19,7 @@ from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.peers import StaysVoter
 from tests.node.raft_hosts import HostNode, host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import FakeLedgerState, make_gossipers
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 LONG_TIMEOUTS = Timeouts(rebuild_request_timeout_s=60.0)  # slow responses never time out
@@ -70,81 +71,71 @@ async def running_cluster(
 
 
 @pytest.mark.parametrize("first", [1, 3])
-def test_only_one_of_two_concurrent_rebuilds_proceeds(
+@async_test
+async def test_only_one_of_two_concurrent_rebuilds_proceeds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, first: int
 ) -> None:
     """Otherwise three voters would lose their quorum."""
 
-    async def main() -> None:
-        async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
-            pair = (first, first % 3 + 1)
-            results = await asyncio.gather(*map(cluster.rebuild, pair), return_exceptions=True)
-            (error,) = [result for result in results if result is not None]
-            assert isinstance(error, RequestRejectedError)
-            assert error.code == "no_quorum"
-            assert "is still rebuilding" in str(error)
-            assert cluster.restarted == [min(pair)]
-
-    asyncio.run(main())
+    async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
+        pair = (first, first % 3 + 1)
+        results = await asyncio.gather(*map(cluster.rebuild, pair), return_exceptions=True)
+        (error,) = [result for result in results if result is not None]
+        assert isinstance(error, RequestRejectedError)
+        assert error.code == "no_quorum"
+        assert "is still rebuilding" in str(error)
+        assert cluster.restarted == [min(pair)]
 
 
-def test_five_voters_allow_two_rebuilds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def main() -> None:
-        async with running_cluster(tmp_path, 5, monkeypatch) as cluster:
-            await asyncio.gather(cluster.rebuild(5), cluster.rebuild(2))
-            assert sorted(cluster.restarted) == [2, 5]
-            with pytest.raises(RequestRejectedError, match="still rebuilding"):
-                await cluster.rebuild(3)
-
-    asyncio.run(main())
-
-
-def test_peer_in_a_new_incarnation_does_not_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def main() -> None:
-        async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
-            raft = cluster.nodes[0].host.raft
-            known, raft.server = raft.server, Server(1, b"a new life of it")
-            with pytest.raises(RequestRejectedError, match=r"still rebuilding.*\(pc\)"):
-                await cluster.rebuild(3)
-            assert not cluster.restarted
-            raft.server = known
+@async_test
+async def test_five_voters_allow_two_rebuilds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running_cluster(tmp_path, 5, monkeypatch) as cluster:
+        await asyncio.gather(cluster.rebuild(5), cluster.rebuild(2))
+        assert sorted(cluster.restarted) == [2, 5]
+        with pytest.raises(RequestRejectedError, match="still rebuilding"):
             await cluster.rebuild(3)
-            assert cluster.restarted == [3]
-
-    asyncio.run(main())
 
 
-def test_unresponsive_peer_does_not_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_peer_in_a_new_incarnation_does_not_count(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
+        raft = cluster.nodes[0].host.raft
+        known, raft.server = raft.server, Server(1, b"a new life of it")
+        with pytest.raises(RequestRejectedError, match=r"still rebuilding.*\(pc\)"):
+            await cluster.rebuild(3)
+        assert not cluster.restarted
+        raft.server = known
+        await cluster.rebuild(3)
+        assert cluster.restarted == [3]
+
+
+@async_test
+async def test_unresponsive_peer_does_not_count(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def silent(*_: object) -> bool:
         await asyncio.Event().wait()
         return True
 
-    async def main() -> None:
-        async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
-            cluster.nodes[0].endpoint.transport.on_request(StaysVoter, silent)
-            cluster.nodes[2].host.timeouts = Timeouts(
-                rebuild_request_timeout_s=0.2, rebuild_quorum_timeout_s=0.2
-            )
-            with pytest.raises(RequestRejectedError, match="Not enough storage computers"):
-                await cluster.rebuild(3)
-
-    asyncio.run(main())
+    async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
+        cluster.nodes[0].endpoint.transport.on_request(StaysVoter, silent)
+        cluster.nodes[2].host.timeouts = Timeouts(rebuild_request_timeout_s=0.2, rebuild_quorum_timeout_s=0.2)
+        with pytest.raises(RequestRejectedError, match="Not enough storage computers"):
+            await cluster.rebuild(3)
 
 
-def test_diverged_peer_counts_only_if_this_node_is_the_outlier(
+@async_test
+async def test_diverged_peer_counts_only_if_this_node_is_the_outlier(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def main() -> None:
-        async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
-            wrong: FakeLedgerState = cluster.digests[0]
-            wrong.is_divergent = True
-            await eventually(lambda: 1 in cluster.gossips[-1].divergent)
-            cluster.nodes[2].host.timeouts = replace(LONG_TIMEOUTS, rebuild_quorum_timeout_s=0.0)
-            with pytest.raises(RequestRejectedError, match="Not enough storage computers"):
-                await cluster.rebuild(3)
-            wrong.is_divergent, cluster.digests[-1].is_divergent = False, True
-            await eventually(lambda: Alarm.STATE_DIVERGED in cluster.nodes[-1].host.alarms)
+    async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
+        wrong: FakeLedgerState = cluster.digests[0]
+        wrong.is_divergent = True
+        await eventually(lambda: 1 in cluster.gossips[-1].divergent)
+        cluster.nodes[2].host.timeouts = replace(LONG_TIMEOUTS, rebuild_quorum_timeout_s=0.0)
+        with pytest.raises(RequestRejectedError, match="Not enough storage computers"):
             await cluster.rebuild(3)
-            assert cluster.restarted == [3]
-
-    asyncio.run(main())
+        wrong.is_divergent, cluster.digests[-1].is_divergent = False, True
+        await eventually(lambda: Alarm.STATE_DIVERGED in cluster.nodes[-1].host.alarms)
+        await cluster.rebuild(3)
+        assert cluster.restarted == [3]

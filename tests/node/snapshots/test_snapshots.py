@@ -46,6 +46,7 @@ from lms_desktop.wire import WireError
 from tests.node.endpoints import Endpoint, connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 from tests.support.updates.migrations import ledger_migrations
@@ -207,14 +208,12 @@ async def test_voters_write_the_same_snapshot_and_a_guest_continues_from_it(lab:
     lab.assert_catches_up(guest)
 
 
-def test_school_without_guests_takes_no_snapshots(tmp_path: Path) -> None:
-    async def run() -> None:
-        async with snapshot_lab(tmp_path, guests=False) as lab:
-            await eventually(lambda: all(node.ledger.applied > INTERVAL for node in lab.running.values()))
-            assert not await lab.guest().install()
-            assert not lab.path(2).parent.exists()
-
-    asyncio.run(run())
+@async_test
+async def test_school_without_guests_takes_no_snapshots(tmp_path: Path) -> None:
+    async with snapshot_lab(tmp_path, guests=False) as lab:
+        await eventually(lambda: all(node.ledger.applied > INTERVAL for node in lab.running.values()))
+        assert not await lab.guest().install()
+        assert not lab.path(2).parent.exists()
 
 
 @with_lab

@@ -15,56 +15,55 @@ from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetFreeSpace
 from tests.node.endpoints import connected_endpoints
 from tests.node.transport.inbox import Inbox, send_until_delivered
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
 @pytest.mark.parametrize("how", ["removed", "banned", "unknown on next message"])
-def test_only_unwanted_peer_is_disconnected(how: str) -> None:
-    async def scenario() -> None:
-        async with connected_endpoints(1, 2, 3) as (server, bystander, unwanted):
-            inbox, release = Inbox(server), asyncio.Event()
-            serving: list[object] = []
-            broken: list[int] = []
+@async_test
+async def test_only_unwanted_peer_is_disconnected(how: str) -> None:
+    async with connected_endpoints(1, 2, 3) as (server, bystander, unwanted):
+        inbox, release = Inbox(server), asyncio.Event()
+        serving: list[object] = []
+        broken: list[int] = []
 
-            async def respond_later(sender: object, _: GetFreeSpace) -> int:
-                serving.append(sender)
-                await release.wait()
-                return 7
+        async def respond_later(sender: object, _: GetFreeSpace) -> int:
+            serving.append(sender)
+            await release.wait()
+            return 7
 
-            server.transport.on_request(GetFreeSpace, respond_later)
-            bystander.transport.on_disconnect(lambda _: broken.append(2))
-            unwanted.transport.on_disconnect(lambda _: broken.append(3))
-            for peer in (bystander, unwanted):
-                peer.transport.keep_connected([1])
-                await send_until_delivered(peer, server, inbox, peer.number)
-            surviving, aborted = (
-                asyncio.create_task(peer.transport.request(1, GetFreeSpace(), 90))
-                for peer in (bystander, unwanted)
-            )
-            await eventually(lambda: len(serving) == 2)
-            broken.clear()
+        server.transport.on_request(GetFreeSpace, respond_later)
+        bystander.transport.on_disconnect(lambda _: broken.append(2))
+        unwanted.transport.on_disconnect(lambda _: broken.append(3))
+        for peer in (bystander, unwanted):
+            peer.transport.keep_connected([1])
+            await send_until_delivered(peer, server, inbox, peer.number)
+        surviving, aborted = (
+            asyncio.create_task(peer.transport.request(1, GetFreeSpace(), 90))
+            for peer in (bystander, unwanted)
+        )
+        await eventually(lambda: len(serving) == 2)
+        broken.clear()
 
-            key = unwanted.identity.curve.public
-            if how == "banned":
-                server.transport.ban(key)
+        key = unwanted.identity.curve.public
+        if how == "banned":
+            server.transport.ban(key)
+        else:
+            server.authenticator.set_allow_list(AllowList({bystander.identity.curve.public: 2}))
+            if how == "removed":
+                server.transport.disconnect(key)
             else:
-                server.authenticator.set_allow_list(AllowList({bystander.identity.curve.public: 2}))
-                if how == "removed":
-                    server.transport.disconnect(key)
-                else:
-                    unwanted.transport.send(1, TimeoutNow(9))
-            with pytest.raises(PeerError, match="connection to the other computer was lost"):
-                await aborted
-            await eventually(lambda: broken)
-            release.set()
-            if os.name == "nt":  # The port is rebound, so the bystander has to reconnect.
-                await asyncio.gather(surviving, return_exceptions=True)
-                await send_until_delivered(bystander, server, inbox, 4)
-            else:
-                assert await surviving == 7
-                assert set(broken) == {3}
-
-    asyncio.run(scenario())
+                unwanted.transport.send(1, TimeoutNow(9))
+        with pytest.raises(PeerError, match="connection to the other computer was lost"):
+            await aborted
+        await eventually(lambda: broken)
+        release.set()
+        if os.name == "nt":  # The port is rebound, so the bystander has to reconnect.
+            await asyncio.gather(surviving, return_exceptions=True)
+            await send_until_delivered(bystander, server, inbox, 4)
+        else:
+            assert await surviving == 7
+            assert set(broken) == {3}
 
 
 def test_late_message_does_not_close_reused_descriptor() -> None:

@@ -16,6 +16,7 @@ from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import PROTOCOLS
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -48,37 +49,35 @@ async def close(*endpoints: Endpoint) -> None:
         await endpoint.close()
 
 
-def test_peers_use_highest_common_version() -> None:
-    async def main() -> None:
-        old, next_, other = (
-            VersionedEndpoint(1, (1, 1)),
-            VersionedEndpoint(2, (1, 2)),
-            VersionedEndpoint(3, (1, 2)),
-        )
-        connect_all([old, next_, other])
-        try:
+@async_test
+async def test_peers_use_highest_common_version() -> None:
+    old, next_, other = (
+        VersionedEndpoint(1, (1, 1)),
+        VersionedEndpoint(2, (1, 2)),
+        VersionedEndpoint(3, (1, 2)),
+    )
+    connect_all([old, next_, other])
+    try:
 
-            def send_all() -> None:
-                old.send_number(2, 7)
-                for machine in (1, 3):
-                    next_.send_number(machine, 8)
-                other.send_number(2, 9)
+        def send_all() -> None:
+            old.send_number(2, 7)
+            for machine in (1, 3):
+                next_.send_number(machine, 8)
+            other.send_number(2, 9)
 
-            def has_negotiated() -> bool:
-                send_all()
-                return (2, 18) in next_.received and (2, 16) in other.received and bool(old.received)
+        def has_negotiated() -> bool:
+            send_all()
+            return (2, 18) in next_.received and (2, 16) in other.received and bool(old.received)
 
-            await eventually(has_negotiated)
-            assert set(old.received) == {(1, 8)}
-            assert (1, 7) in next_.received
-            assert await next_.transport.request(1, Echo(5), WAIT_S) == (1, 5)
-            assert await next_.transport.request(3, Echo(5), WAIT_S) == (2, 5)
-            assert await old.transport.request(2, Echo(5), WAIT_S) == (1, 5)
-            assert not any(endpoint.transport.versions.incompatible for endpoint in (old, next_, other))
-        finally:
-            await close(old, next_, other)
-
-    asyncio.run(main())
+        await eventually(has_negotiated)
+        assert set(old.received) == {(1, 8)}
+        assert (1, 7) in next_.received
+        assert await next_.transport.request(1, Echo(5), WAIT_S) == (1, 5)
+        assert await next_.transport.request(3, Echo(5), WAIT_S) == (2, 5)
+        assert await old.transport.request(2, Echo(5), WAIT_S) == (1, 5)
+        assert not any(endpoint.transport.versions.incompatible for endpoint in (old, next_, other))
+    finally:
+        await close(old, next_, other)
 
 
 def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFixture) -> None:

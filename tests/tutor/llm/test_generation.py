@@ -113,18 +113,16 @@ def test_language_is_named_if_the_passage_confirms_it(passage: str, language: st
     assert prompt.messages[-1]["content"].endswith(f"Answer in {language}.")
 
 
-def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
-    async def scenario() -> None:
-        backend = ManualBackend()
-        backend.prefix_caches = 2
-        warming = asyncio.create_task(warm_up(backend))
-        await eventually(lambda: backend.open_streams == 2)
-        backend.output.put_nowait(Chunk("Because"))
-        backend.output.put_nowait(BackendError("down"))
-        await warming
-        assert backend.open_streams == 0
-
-    asyncio.run(scenario())
+@async_test
+async def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
+    backend = ManualBackend()
+    backend.prefix_caches = 2
+    warming = asyncio.create_task(warm_up(backend))
+    await eventually(lambda: backend.open_streams == 2)
+    backend.output.put_nowait(Chunk("Because"))
+    backend.output.put_nowait(BackendError("down"))
+    await warming
+    assert backend.open_streams == 0
 
 
 class ManualBackend(Backend):
@@ -203,27 +201,23 @@ def harness(encoder: Encoder) -> Harness:
     return Harness(encoder)
 
 
-def test_duplicate_cancelled_and_rejected_requests_end_exactly_once(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, 1, 2, 3, 4)
-        harness.generator.cancel(b"\2")  # before its task has started
-        await eventually(lambda: harness.backend.open_streams)
-        harness.generator.cancel(b"\1")
-        harness.generator.cancel(b"unknown")
-        await harness.respond(Chunk(ANSWER, is_stop=True))
-        assert harness.backend.open_streams == 0
-
-    asyncio.run(scenario())
+@async_test
+async def test_duplicate_cancelled_and_rejected_requests_end_exactly_once(harness: Harness) -> None:
+    harness.ask(1, 1, 2, 3, 4)
+    harness.generator.cancel(b"\2")  # before its task has started
+    await eventually(lambda: harness.backend.open_streams)
+    harness.generator.cancel(b"\1")
+    harness.generator.cancel(b"unknown")
+    await harness.respond(Chunk(ANSWER, is_stop=True))
+    assert harness.backend.open_streams == 0
     assert harness.endings() == [(1, "cancelled"), (2, "cancelled"), (3, "generative"), (4, "busy")]
 
 
-def test_deadline_ends_running_and_queued_requests(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, 2, deadline_s=0.01 - WRITING_GRACE_S)
-        await harness.respond()
-        assert harness.backend.open_streams == 0
-
-    asyncio.run(scenario())
+@async_test
+async def test_deadline_ends_running_and_queued_requests(harness: Harness) -> None:
+    harness.ask(1, 2, deadline_s=0.01 - WRITING_GRACE_S)
+    await harness.respond()
+    assert harness.backend.open_streams == 0
     assert harness.endings() == [(1, "deadline"), (2, "deadline")]
 
 
@@ -235,40 +229,34 @@ async def test_answer_that_has_started_may_finish_after_the_deadline(harness: Ha
     assert harness.endings() == [(1, "generative"), (2, "deadline")]
 
 
-def test_only_a_student_who_chose_to_wait_joins_a_long_queue(harness: Harness) -> None:
-    async def scenario() -> None:
-        for student in range(1, 7):
-            harness.ask(student, student=student)
-        harness.ask(7, student=7, will_wait=True)
-        harness.ask(8, student=8, will_wait=True, deadline_s=MAX_WAIT_S)
-        await harness.respond(*[Chunk(ANSWER, is_stop=True)] * 5)
-
-    asyncio.run(scenario())
+@async_test
+async def test_only_a_student_who_chose_to_wait_joins_a_long_queue(harness: Harness) -> None:
+    for student in range(1, 7):
+        harness.ask(student, student=student)
+    harness.ask(7, student=7, will_wait=True)
+    harness.ask(8, student=8, will_wait=True, deadline_s=MAX_WAIT_S)
+    await harness.respond(*[Chunk(ANSWER, is_stop=True)] * 5)
     assert [number for number, ending in harness.endings() if ending == "busy"] == [5, 6, 8]
     assert (7, "generative") in harness.endings()
 
 
-def test_request_that_runs_out_of_memory_does_not_stop_the_others(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, 2)
-        await harness.respond(MemoryError(), Chunk(ANSWER, is_stop=True))
-
-    asyncio.run(scenario())
+@async_test
+async def test_request_that_runs_out_of_memory_does_not_stop_the_others(harness: Harness) -> None:
+    harness.ask(1, 2)
+    await harness.respond(MemoryError(), Chunk(ANSWER, is_stop=True))
     assert harness.endings() == [(1, "out_of_memory"), (2, "generative")]
 
 
 @pytest.mark.parametrize("follows_instructions", [True, False])
-def test_base_model_stops_before_its_first_unsupported_sentence(
+@async_test
+async def test_base_model_stops_before_its_first_unsupported_sentence(
     harness: Harness, follows_instructions: bool
 ) -> None:
     first, last = SENTENCES
     harness.backend.follows_instructions = follows_instructions
 
-    async def scenario() -> None:
-        harness.ask(1)
-        await harness.respond(Chunk(f"{first} Reefs in Norway bleached in 1998.{last}", is_stop=True))
-
-    asyncio.run(scenario())
+    harness.ask(1)
+    await harness.respond(Chunk(f"{first} Reefs in Norway bleached in 1998.{last}", is_stop=True))
     finished = harness.updates()[-1]
     assert isinstance(finished, AnswerFinished)
     assert (finished.text == first) != follows_instructions
@@ -335,49 +323,41 @@ def test_bare_result_is_withheld_on_an_assignment_or_a_quiz(
     assert answer_with(harness, "It is 42.", plan, assignment) == [WITHHELD]
 
 
-def test_rewording_that_copies_the_quote_is_not_shown_again(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, plan=AnswerPlan("rephrase", rewording=1))
-        await harness.respond(Chunk(SOURCE.quote, is_stop=True))
-
-    asyncio.run(scenario())
+@async_test
+async def test_rewording_that_copies_the_quote_is_not_shown_again(harness: Harness) -> None:
+    harness.ask(1, plan=AnswerPlan("rephrase", rewording=1))
+    await harness.respond(Chunk(SOURCE.quote, is_stop=True))
     assert harness.updates()[1:] == [SourcesRetrieved(()), AnswerFinished("extractive", "", ())]
 
 
-def test_prefix_is_read_again_once_a_day_when_idle(harness: Harness) -> None:
+@async_test
+async def test_prefix_is_read_again_once_a_day_when_idle(harness: Harness) -> None:
     backend, generator = harness.backend, harness.generator
     backend.prefix_caches = 1
     tomorrow = date.today() + timedelta(days=1)
 
-    async def scenario() -> None:
-        harness.ask(1)
+    harness.ask(1)
+    generator.keep_warm(tomorrow)
+    await harness.respond(Chunk(ANSWER, is_stop=True))
+    assert backend.requests == 1
+    for _ in range(2):
         generator.keep_warm(tomorrow)
-        await harness.respond(Chunk(ANSWER, is_stop=True))
-        assert backend.requests == 1
-        for _ in range(2):
-            generator.keep_warm(tomorrow)
-        await eventually(lambda: backend.requests > 1)
-        assert backend.requests == 2
-
-    asyncio.run(scenario())
+    await eventually(lambda: backend.requests > 1)
+    assert backend.requests == 2
 
 
-def test_failing_backend_gives_a_note_until_it_recovers(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, 2, 3)
-        await harness.respond(BackendError("down"), BackendError("down"), Chunk(ANSWER, is_stop=True))
-
-    asyncio.run(scenario())
+@async_test
+async def test_failing_backend_gives_a_note_until_it_recovers(harness: Harness) -> None:
+    harness.ask(1, 2, 3)
+    await harness.respond(BackendError("down"), BackendError("down"), Chunk(ANSWER, is_stop=True))
     assert harness.endings() == [(1, "interrupted"), (2, "interrupted"), (3, "generative")]
     assert [report.notes for report in harness.reports if isinstance(report, Ready)] == ["down", ""]
 
 
-def test_broken_stream_is_not_presented_as_a_whole_answer(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1)
-        await harness.respond(Chunk(ANSWER), BackendError("reset"))
-
-    asyncio.run(scenario())
+@async_test
+async def test_broken_stream_is_not_presented_as_a_whole_answer(harness: Harness) -> None:
+    harness.ask(1)
+    await harness.respond(Chunk(ANSWER), BackendError("reset"))
     assert harness.endings() == [(1, "interrupted")]
 
 
@@ -391,7 +371,8 @@ def test_stopped_engine_leaves_requests_for_the_next_worker(harness: Harness) ->
     assert harness.endings() == []
 
 
-def test_silent_engine_counts_as_hung_only_while_it_has_work_and_a_cpu(
+@async_test
+async def test_silent_engine_counts_as_hung_only_while_it_has_work_and_a_cpu(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     runnable: set[int] = set()
@@ -403,16 +384,13 @@ def test_silent_engine_counts_as_hung_only_while_it_has_work_and_a_cpu(
             harness.now += 1
             harness.generator.check_health()
 
-    async def scenario() -> None:
+    outlast_timeout()
+    harness.ask(1)
+    runnable.add(-1)
+    outlast_timeout()
+    runnable.clear()
+    with pytest.raises(EngineStoppedError):
         outlast_timeout()
-        harness.ask(1)
-        runnable.add(-1)
-        outlast_timeout()
-        runnable.clear()
-        with pytest.raises(EngineStoppedError):
-            outlast_timeout()
-
-    asyncio.run(scenario())
 
 
 @pytest.mark.parametrize("kind", [StudyKind.EXPLANATION, StudyKind.CONCEPT])
