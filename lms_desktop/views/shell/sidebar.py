@@ -209,7 +209,7 @@ class Sidebar(QFrame):
 
     def _expand_school(self, *, is_expanded: bool) -> None:
         self._school_pages.setVisible(is_expanded)
-        self._school_toggle.setAccessibleDescription(_("Expanded") if is_expanded else _("Collapsed"))
+        self._school_toggle.setAccessibleDescription(_("expanded") if is_expanded else _("collapsed"))
 
     def _refit(self) -> None:
         self.fit_width(self.window().width())

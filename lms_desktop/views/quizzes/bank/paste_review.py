@@ -69,7 +69,7 @@ class PasteReview(QWidget):
                 Column(
                     _("Question"), lambda part: part.title, check=CellCheck(self._is_included, self._toggle)
                 ),
-                Column(_("Key"), self._status, 110, tone=self._tone),
+                Column(_("Answer key"), self._status, 130, tone=self._tone),
             ],
             identity=lambda part: part.id,
             sortable=False,
