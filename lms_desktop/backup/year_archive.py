@@ -146,8 +146,10 @@ class ArchiveCopy:
 
 
 def find_archive_copies(folder: Path, cluster_id: bytes) -> list[ArchiveCopy]:
-    """Return a school's archives of all years in `folder`."""
-    years = (path.name.rpartition("-")[2] for path in folder.glob(f"{_PREFIX}{cluster_id.hex()[:16]}-*"))
+    """Return a school's archives of all years in `folder`, which may be an archive's own folder."""
+    pattern = f"{_PREFIX}{cluster_id.hex()[:16]}-*"
+    paths = [folder] if folder.match(pattern) else folder.glob(pattern)
+    years = (path.name.rpartition("-")[2] for path in paths)
     return [
         ArchiveCopy(folder, cluster_id, int(year, 16)) for year in years if re.fullmatch("[0-9a-f]+", year)
     ]

@@ -8,7 +8,7 @@ import pytest
 
 from lms_desktop.backup.destination import write_part_file
 from lms_desktop.backup.errors import UnsupportedBackupFormatError
-from lms_desktop.backup.year_archive import ArchiveCopy, ArchivedChunk, ArchiveInventory
+from lms_desktop.backup.year_archive import ArchiveCopy, ArchivedChunk, ArchiveInventory, find_archive_copies
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 
 
@@ -27,6 +27,14 @@ def test_format_2_is_read_and_a_newer_one_is_reported(tmp_path: Path) -> None:
     write_part_file(folder, b"LMS year archive 3\n")
     with pytest.raises(UnsupportedBackupFormatError):
         copy.read_part(copy.list_parts()[0])
+
+
+def test_an_archive_is_found_in_its_drive_or_in_its_own_folder(tmp_path: Path) -> None:
+    copy = ArchiveCopy(tmp_path, bytes(range(32)), 255)
+    copy.prepare("")
+    for folder in (tmp_path, copy.path):
+        assert [each.path for each in find_archive_copies(folder, bytes(range(32)))] == [copy.path]
+        assert not find_archive_copies(folder, bytes(32))
 
 
 def test_a_file_counts_only_with_all_of_its_own_chunks() -> None:
