@@ -11,6 +11,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
 from lms_desktop.school.grading.offline import grading_file_sizes
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
 from lms_desktop.school.records import linked_blob_manifests, linked_blob_sizes
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests, encrypted_blob_sizes
@@ -106,10 +107,15 @@ class BlobPolicy:
     def gc_roots(self) -> set[bytes] | None:
         """Return the blobs that garbage collection must keep, or None if it is not safe to collect now.
 
-        A partly rebuilt ledger lacks references, and a jump of the clock makes every blob look old.
+        A partly rebuilt ledger lacks references, and a jump of the clock makes every blob look old. A repair
+        leaves the blobs of another history unreferenced, and a second repair may return to that history.
         """
-        is_steady = self._host.retention.is_steady_for(GC_GRACE_PERIOD_S * 1000)
-        return self.referenced() if is_steady and self.is_settled() else None
+        if not self.is_settled():
+            return None
+        epoch = list_epochs(self._db)[-1]
+        repaired_ms = epoch.timestamp if epoch.epoch > 1 else 0
+        has_waited = self._host.retention.has_elapsed(GC_GRACE_PERIOD_S * 1000, repaired_ms)
+        return self.referenced() if has_waited else None
 
     def pinned(self) -> set[bytes] | None:
         """Return the blobs that are never evicted, or None if that is not known yet."""

@@ -62,6 +62,22 @@ async def test_garbage_is_collected_only_once_the_ledger_is_known_to_be_current(
 
 
 @async_test
+async def test_garbage_collection_waits_for_a_grace_period_after_a_repair(tmp_path: Path) -> None:
+    """The files of the history that was set aside are unreferenced, and may be old."""
+    async with in_process_cluster(tmp_path, 2) as nodes:
+        node = nodes.running[2]
+        policy = node.work._policy
+        nodes.start(4)
+        node.host.retention._jumped_ms -= GC_GRACE_PERIOD_S * 1000
+        await eventually(lambda: policy.gc_roots() is not None)
+        db = node.host.ledger.db
+        db.execute("INSERT INTO school_epochs VALUES (2, 1, ?, 1, 2, 1)", (now_ms(),))
+        assert policy.gc_roots() is None
+        db.execute("UPDATE school_epochs SET timestamp = timestamp - ?", (GC_GRACE_PERIOD_S * 1000,))
+        assert policy.gc_roots() is not None
+
+
+@async_test
 async def test_files_of_an_abandoned_submission_are_neither_garbage_nor_evicted(tmp_path: Path) -> None:
     async with in_process_cluster(tmp_path, 2) as nodes:
         node = nodes.running[2]
