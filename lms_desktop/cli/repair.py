@@ -57,11 +57,12 @@ async def repair_school(link: NodeClient, keys: RepairKeys, options: argparse.Na
     try:
         await repair.search((await link.hello()).cluster_id, use_network=not options.offline)
         excluded: set[int] = set()
-        histories = await repair.list_histories()
+        goes_back = options.back_to is not None
+        histories = await repair.list_histories(goes_back=goes_back)
         signers = {history.signer_name for history in histories}
         while stolen := {each.signer for each in histories if each.signer_name in options.distrust}:
             excluded |= stolen
-            histories = await repair.list_histories(excluded)
+            histories = await repair.list_histories(excluded, goes_back=goes_back)
         history = _choose(histories)
         until_ms = None
         if when := options.back_to:

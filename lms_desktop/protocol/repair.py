@@ -171,6 +171,8 @@ class ListHistories(RepairRequest[Annotated[tuple[History, ...], _LIST]]):
     """List the newest sealed histories, ignoring the `excluded` machines' seals. Two or more conflict."""
 
     excluded: Annotated[tuple[Number, ...], _LIST]
+    with_set_aside: bool = False
+    """Also list the histories that storage nodes archived in an earlier repair."""
 
 
 class RepairAction(Enum):

@@ -198,14 +198,18 @@ class Repair:
         async for batch in _iterate(batches(entries, lambda entry: len(entry.payload))):
             await self._send(steps.AddEntries(self._token, batch))
 
-    async def list_histories(self, excluded: Collection[int] = ()) -> tuple[History, ...]:
+    async def list_histories(
+        self, excluded: Collection[int] = (), *, goes_back: bool = False
+    ) -> tuple[History, ...]:
         """Return at least one history. If there are more, they conflict, and a person must choose.
 
         Args:
             excluded: Stolen machines, whose signatures do not count. `finish` removes them.
+            goes_back: The user wants to go back to a date, which may be in a history that was set aside.
         """
         self._excluded = tuple(excluded)
-        histories: tuple[History, ...] = await self._send(steps.ListHistories(self._token, self._excluded))
+        request = steps.ListHistories(self._token, self._excluded, goes_back)
+        histories: tuple[History, ...] = await self._send(request)
         if not histories:
             raise self._nothing_found_error()
         return histories
@@ -214,6 +218,8 @@ class Repair:
         """Check the keys, collect the files of a history as of `until_ms`, and say what will happen."""
         if until_ms is not None and self._kit is None:
             raise InvalidInputError(_("Going back to a date needs the recovery key."))
+        if until_ms is not None:
+            await self._add_logs_around(until_ms)
         username = normalize_username(self._keys.username)
         plan: RepairPlan = await self._send(steps.PlanRepair(self._token, history.head, until_ms, username))
         self._genesis = plan.genesis
@@ -232,6 +238,13 @@ class Repair:
             newest_backup_ms=max((header.created for header in self._backups.values()), default=None),
             needs_administrator=self._signer is None,
         )
+
+    async def _add_logs_around(self, until_ms: int) -> None:
+        """Send the logs of the backups nearest to a time. They have the device grants that ended later."""
+        paths = sorted(self._backups, key=lambda path: self._backups[path].timestamp)
+        first_later = sum(header.timestamp <= until_ms for header in self._backups.values())
+        for path in paths[max(0, first_later - 1) : first_later + 1]:
+            await self._add_entries(path, LogSeal(0, ZERO_HEAD))
 
     def _compare_state(self, plan: RepairPlan) -> list[str]:
         """If one release derives two states from an intact log, the writer's tables were damaged."""

@@ -22,7 +22,7 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.recovery.sources import read_object
-from lms_desktop.node.recovery.unproven import UnprovenEntries
+from lms_desktop.node.recovery.unproven import UnprovenEntries, has_content, parse_command
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, is_timestamp_in_order
@@ -191,6 +191,21 @@ class Pool:
             )
         return RepairError(translatable(Alarm.OUTDATED.message), hint=hint)
 
+    def first_purged_since(self, head: bytes) -> int | None:
+        """Return the first tombstone whose purge the replayed branch has, and the branch at `head` lacks."""
+        sql = """WITH RECURSIVE own (idx, head) AS (
+                SELECT idx, head FROM entries WHERE head = ?
+                UNION ALL SELECT own.idx - 1, previous FROM own JOIN entries USING (head)
+                WHERE NOT EXISTS (SELECT 1 FROM branch b WHERE b.idx = own.idx AND b.head = own.head))
+            SELECT min(idx) FROM own"""
+        fork = select_int(self._db, sql, (head,))
+        purged = "SELECT position FROM school_erased WHERE position <= ?1 AND purge > ?1 ORDER BY position"
+        sql = "SELECT count(*) FROM branch b JOIN entries USING (head) WHERE b.idx = ? AND is_erased"
+        for (index,) in self.ledger.db.execute(purged, (fork,)).fetchall() if self.ledger.applied else ():
+            if select_int(self._db, sql, (index,)):
+                return int(index)
+        return None
+
     def head_at_time(self, until_ms: int) -> bytes:
         """Return the head that the replayed branch had at a time. Raises `RepairError` before its start."""
         sql = """SELECT head FROM branch WHERE idx < coalesce(
@@ -282,12 +297,14 @@ class Pool:
         )
 
     def undoes_erasure(self, other: History) -> bool:
-        """Return whether the replayed branch still holds, or lacks the purge of, what `other` erased."""
+        """Return whether the replayed branch still holds what `other` erased."""
         sql = "SELECT idx FROM erasures JOIN branch USING (idx, head) WHERE history = ?"
-        return not all(
-            self.ledger.db.execute("SELECT 1 FROM school_erased WHERE position = ?", row).fetchone()
-            for row in self._db.execute(sql, (other.head,))
-        )
+        for (index,) in self._db.execute(sql, (other.head,)):
+            entry = self.storage.entry(index)
+            command = parse_command(entry) if entry else None
+            if command and has_content(self.ledger, index, command.kind):
+                return True
+        return False
 
     def forget_unproven(self) -> None:
         """Start `unproven` afresh, to compare logs with the branch that is now replayed."""

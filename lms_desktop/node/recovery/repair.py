@@ -271,7 +271,8 @@ class _Repair:
     async def _list_histories(self, request: repair.ListHistories) -> tuple[History, ...]:
         self._plan = None
         self._excluded = request.excluded
-        self._histories = await self._run(self._pool.list_histories, self._search.seals, request.excluded)
+        seals = [*self._search.seals, *(self._search.set_aside if request.with_set_aside else ())]
+        self._histories = await self._run(self._pool.list_histories, seals, request.excluded)
         return tuple(self._histories)
 
     # --- Planning ---

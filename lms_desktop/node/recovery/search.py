@@ -41,6 +41,7 @@ class Search:
     Attributes:
         sources, refused: By CURVE key.
         seals: Unverified, in the order of arrival.
+        set_aside: The ends of the machines' archived logs, as further seals.
         highest_index: The highest log index that any source has mentioned.
     """
 
@@ -48,9 +49,11 @@ class Search:
         self._pool = pool
         self._run = run
         self._tried: set[Peer] = set()
+        self._reread_heads: set[bytes] = set()
         self.sources: dict[bytes, MachineSource] = {}
         self.refused: set[bytes] = set()
         self.seals: dict[LogSeal, None] = {}
+        self.set_aside: dict[LogSeal, None] = {}
         self.highest_index = 0
 
     def add_seal(self, seal: LogSeal) -> None:
@@ -101,13 +104,28 @@ class Search:
             untried = list(self.sources.values())
             while (invalid := await self._run(self._pool.replay, seal.head)) and untried:
                 await self._copy_logs(untried.pop(), invalid)
+        await self._collect_unerased()
+
+    async def _collect_unerased(self) -> None:
+        """Replace the tombstones that a source's own history could not replay, because it lacks the purge."""
+        for source in list(self.sources.values()):
+            if source.last is None or source.last.head in self._reread_heads:
+                continue
+            if first := await self._run(self._pool.first_purged_since, source.last.head):
+                self._reread_heads.add(source.last.head)
+                await self._copy_logs(source, first)
 
     async def _copy_logs(self, source: MachineSource, start: int) -> None:
         try:
             for copy, is_current in enumerate(source.offer.copies):
                 last = await self._copy_log(source, copy, max(1, start))
-                if is_current and last and (source.last is None or last.index > source.last.index):
-                    source.last = LogSeal(last.index, last.head, source.peer.curve_public)
+                if last is None:
+                    continue
+                seal = LogSeal(last.index, last.head, source.peer.curve_public)
+                if not is_current:
+                    self.set_aside[seal] = None
+                elif source.last is None or last.index > source.last.index:
+                    source.last = seal
         except PeerError as error:
             self._drop(source, error)
 

@@ -57,7 +57,7 @@ class UnprovenEntries:
                 fork = entry.index
             if erased := ErasedPayload.parse(entry.payload):
                 self._db.execute("INSERT OR IGNORE INTO tombstones VALUES (?)", (erased.envelope_hash,))
-                if is_shared and self._has_content(entry.index, erased.kind):
+                if is_shared and has_content(self._ledger, entry.index, erased.kind):
                     self._erased.add(entry.index)
             elif not is_shared and (envelope := parse_command(entry)):
                 with suppress(InvalidDataError):
@@ -75,13 +75,6 @@ class UnprovenEntries:
     def _is_shared(self, entry: Entry) -> bool:
         fields = entry.index, entry.term, entry.type, entry.timestamp, entry.payload
         return entry_head(self._head_at(entry.index - 1), *fields) == self._head_at(entry.index)
-
-    def _has_content(self, index: int, kind: int) -> bool:
-        """Device grants are left out, because the school erases them by itself when they end."""
-        is_purged = select_int(
-            self._ledger.db, "SELECT count(*) FROM school_erased WHERE position = ?", (index,)
-        )
-        return is_erasable(kind) and kind != DeviceGrant.KIND and not is_purged
 
     def _is_from_administrator(self, envelope: Envelope) -> bool:
         db = self._ledger.db
@@ -121,6 +114,15 @@ class UnprovenEntries:
         entries = sorted(named & self._erased)[:MAX_REPEATED_ENTRIES]
         people = sorted({purge.person for purge in purges if purge.person})[:MAX_REPEATED_PEOPLE]
         return LostErasures(tuple(entries), tuple(people), len(self._erased) - len(entries))
+
+
+def has_content(ledger: Ledger, index: int, kind: int) -> bool:
+    """Return whether a command of this kind, which another log has erased, would return with `ledger`.
+
+    Device grants are left out, because the school erases them by itself when they end.
+    """
+    is_purged = select_int(ledger.db, "SELECT count(*) FROM school_erased WHERE position = ?", (index,))
+    return is_erasable(kind) and kind != DeviceGrant.KIND and not is_purged
 
 
 def parse_command(entry: Entry) -> Envelope | None:

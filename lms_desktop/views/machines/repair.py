@@ -166,7 +166,7 @@ class RepairDialog(Dialog):
     async def _choose_history(self, *distrusted: int) -> None:
         assert self._repair is not None
         self._excluded.update(distrusted)
-        histories = await self._repair.list_histories(self._excluded)
+        histories = await self._repair.list_histories(self._excluded, goes_back=self.go_back.isChecked())
         if len(histories) == 1:
             await self._prepare(histories[0])
         else:

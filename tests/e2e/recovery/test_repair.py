@@ -15,6 +15,7 @@ from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.repair import Repair, RepairKeys
 from lms_desktop.client.people import people
+from lms_desktop.client.recovery.unsent_work import UnsentWork
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage.log_storage import LogStorage
@@ -201,6 +202,19 @@ async def test_going_back_needs_the_kit_and_a_confirmation_at_each_computer(two:
     summary = await repair_school(second.link, two.administrator, choose=lambda history: history.epoch == 2)
     assert summary.plan.action is RepairAction.FOLLOW
     await settle(first, second)
+
+
+@async_test
+async def test_going_back_too_far_is_undone_without_a_backup(one: Drill) -> None:
+    (only,) = await one.turn_on("A")
+    await settle(only)
+    before_ms = (await only.status()).timestamp_ms
+    await repair_school(only.link, one.kit, until_ms=one.weeks[0].ended_ms)
+    assert await one.lost(only) == AFTER_WEEK_ONE
+    assert len(await (await search(only, one.kit)).list_histories()) == 1
+    await repair_school(only.link, one.kit, until_ms=before_ms, choose=lambda history: history.epoch == 1)
+    assert not await one.lost(only)
+    assert not await UnsentWork(await session_at(one.school, only)).load()
 
 
 @pytest.mark.slow

@@ -55,7 +55,7 @@ async def repair_school(
     """Repair from `sources` and the running computers. `choose` must accept exactly one history."""
     repair = Repair.on_node(link, keys, sources)
     await repair.search((await link.hello()).cluster_id)
-    (history,) = filter(choose, await repair.list_histories())
+    (history,) = filter(choose, await repair.list_histories(goes_back=until_ms is not None))
     summary = await repair.prepare(history, until_ms)
     await repair.finish(
         link, summary.plan, [each.number for each in summary.plan.others if each.name in lost]

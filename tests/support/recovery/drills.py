@@ -100,11 +100,11 @@ async def _build(school: DemoSchool, *, is_compacted: bool = False) -> list[Week
         (row,) = (await load_grading_list(teacher, assignment=assignment)).rows
         await save_grade_draft(teacher, assignment=assignment, row=row, points=100 * number, feedback="Good.")
         status = await first.status()
-        await eventually(lambda: _select(first, "SELECT applied FROM ledger_state") >= status.applied)  # noqa: B023
+        await eventually(lambda: select(first, "SELECT applied FROM ledger_state") >= status.applied)  # noqa: B023
         with closing(BlobReader(first.data / "blobs")) as blobs:
             (chunk,) = Manifest.decode(blobs.raw_manifest(manifest) or b"").hashes
-        submitted = _select(first, "SELECT max(position) FROM school_submissions")
-        graded = _select(first, f"SELECT max(position) FROM school_audit WHERE kind = {GradeDraft.KIND}")
+        submitted = select(first, "SELECT max(position) FROM school_submissions")
+        graded = select(first, f"SELECT max(position) FROM school_audit WHERE kind = {GradeDraft.KIND}")
         weeks.append(Week(number, assignment, work, manifest, chunk, submitted, graded, status.timestamp_ms))
         if number <= len(STICKS):
             back_up_folder(first.data, school.folder / STICKS[number - 1], status.timestamp_ms)
@@ -112,7 +112,7 @@ async def _build(school: DemoSchool, *, is_compacted: bool = False) -> list[Week
             first.stop()
             pad_log(first.data, 2 * SEGMENT_SIZE)
             await first.restart()
-            await eventually(lambda: _select(first, "SELECT count(*) FROM raft_segments"))
+            await eventually(lambda: select(first, "SELECT count(*) FROM raft_segments"))
     return weeks
 
 
@@ -122,7 +122,7 @@ def back_up_folder(data: Path, stick: Path, now_ms: int) -> None:
         write_backup(stick, source, stick.with_suffix(".journal"), lambda done, total: None, keep=3)
 
 
-def _select(node: DemoNode, sql: str) -> int:
+def select(node: DemoNode, sql: str) -> int:
     with closing(sqlite3.connect(node.data / LEDGER_FILE)) as db:
         return int(db.execute(sql).fetchone()[0])
 

@@ -38,8 +38,8 @@ from tests.e2e.people.stolen_key.school import SchoolCopy
 from tests.school.world import COMMANDS, MACHINE_A, make_generation
 
 EXCEPTIONS: dict[type[Command], str] = {
-    Purge: "An erasure is meant to destroy.",
-    SchoolRecovery: "It needs a computer's data folder, and the node keeps the abandoned history.",
+    Purge: "An erasure is meant to destroy. Other staff can erase only an erased student's overrides.",
+    SchoolRecovery: "Only a repair applies it, and another can return to the history that it set aside.",
     KitRecovery: "The same, and it also needs the kit.",
 }
 ATTACKS = [kind for kind in COMMANDS if kind not in EXCEPTIONS]
