@@ -7,7 +7,7 @@ computer can hold a colleague's marks or a student's work.
 
 import asyncio
 import time
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
 from typing import Final
 
 from lms_desktop.client.connection.link import reads_committed
@@ -38,9 +38,16 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.paper.placements import PileDelete, PileEdit
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.quizzes.quizzes import QuizItemWithdraw
-from lms_desktop.school.records import RECORD_TYPES, OwnRecordSave, RecordDelete, RecordSave, RecordShare
+from lms_desktop.school.records import (
+    RECORD_TYPES,
+    OwnRecordSave,
+    RecordDelete,
+    RecordSave,
+    RecordShare,
+    get_records,
+)
 from lms_desktop.school.report_cards.card_style import CardStyleSet
-from lms_desktop.school.report_cards.term_reports import IssuedGrade, TermDraft, TermReport
+from lms_desktop.school.report_cards.term_reports import REPORT_TYPES, IssuedGrade, TermDraft, TermReport
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.partners import PartnerDecide
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
@@ -106,12 +113,18 @@ async def require_synced(
     Raises:
         InvalidInputError: Some still wait.
     """
+    await _wait_for(session, lambda item: _is_relevant(session, item, course_ids, issued_term_id))
+
+
+@reads_committed
+async def require_reports_synced(session: Session, student_ids: Collection[int]) -> None:
+    """Like `require_synced`, for what repeats signed cards. Only issued grades can make those out of date."""
+    await _wait_for(session, lambda item: _changes_reports(session, item, student_ids))
+
+
+async def _wait_for(session: Session, is_relevant: Callable[[OutboxItem], Awaitable[bool]]) -> None:
     deadline = time.monotonic() + session.link.timeouts.commit_s
-    waiting = [
-        item
-        for item in await _list_unsettled(session)
-        if await _is_relevant(session, item, course_ids, issued_term_id)
-    ]
+    waiting = [item for item in await _list_unsettled(session) if await is_relevant(item)]
     while waiting:
         if time.monotonic() > deadline or not (await session.status()).quorum:
             raise _waiting_error(session, waiting)
@@ -124,16 +137,33 @@ async def _list_unsettled(session: Session) -> list[OutboxItem]:
     return [item for item in await session.link.call(ListOutbox(None)) if not item.state.is_settled]
 
 
+async def _load_command(session: Session, item: OutboxItem) -> Command | None:
+    """Return an item's command, or None if it is not among `_COMMANDS` or has just synced."""
+    command_type = next((each for each in _COMMANDS if item.kind == each.KIND), None)
+    if command_type is None:
+        return None
+    envelope = await session.link.call(GetEnvelope(*item.key))
+    return None if envelope is None else decode(command_type, Envelope.parse(envelope).body)
+
+
+async def _changes_reports(session: Session, item: OutboxItem, student_ids: Collection[int]) -> bool:
+    def is_report(record_type: str, student_id: int | None) -> bool:
+        return RECORD_TYPES.get(record_type) in REPORT_TYPES and student_id in student_ids
+
+    command = await _load_command(session, item)
+    if isinstance(command, RecordDelete):
+        return any(
+            is_report(row.type, row.student) for row in await session.query(get_records, command.items)
+        )
+    return isinstance(command, RecordSave) and is_report(command.type, command.student)
+
+
 async def _is_relevant(
     session: Session, item: OutboxItem, course_ids: Collection[int] | None, issued_term_id: int | None
 ) -> bool:
-    command_type = next((each for each in _COMMANDS if item.kind == each.KIND), None)
-    if command_type is None:
+    command = await _load_command(session, item)
+    if command is None:
         return False
-    envelope = await session.link.call(GetEnvelope(*item.key))
-    if envelope is None:
-        return False  # It has just synced.
-    command = decode(command_type, Envelope.parse(envelope).body)
     own_term_id = issued_term_id if item.author == session.person.number else None
     if isinstance(command, RecordSave) and not _is_relevant_record(command, own_term_id):
         return False

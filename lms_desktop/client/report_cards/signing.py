@@ -12,7 +12,7 @@ from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.batch import BatchWrite, commit, require_online, send_all
 from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.scheme import load_latest_scheme
-from lms_desktop.client.courses.sync_guard import require_synced
+from lms_desktop.client.courses.sync_guard import require_reports_synced, require_synced
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -76,6 +76,7 @@ async def sign_cards(
             before the school has a record of it. Also raised while changes to the grades wait to sync.
         CommandRejectedError: A student has left the tutor group since `sheet` was loaded.
     """
+    await require_reports_synced(session, {line.student for line in lines if line.card})
     result = SignedCards()
     for done, line in enumerate(lines, 1):
         if line.card and sheet.state(line) is not CardState.OUT_OF_DATE:

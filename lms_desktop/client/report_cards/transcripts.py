@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from lms_desktop.client.connection.link import reads_committed
+from lms_desktop.client.courses.sync_guard import require_reports_synced
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.page_blocks import cell, line, row, typeset
@@ -113,12 +114,13 @@ async def render_transcript(session: Session, transcript: StudentTranscript) -> 
     It names the terms that it has to leave out, and those with grades that are on no signed card.
 
     Raises:
-        InvalidInputError: There is no card to print.
+        InvalidInputError: There is no card to print, or a change to an issued grade is waiting to sync.
         FileWriteError: The layout failed.
     """
     if not transcript.cards:
         text = _("{name} has no signed report card that you can open.")
         raise InvalidInputError(text.format(name=transcript.name))
+    await require_reports_synced(session, [transcript.student])
     pending = [sheet.term.full_name for sheet in await list_sheets_to_sign(session, transcript.student)]
     today = to_local(await session.now_ms(), session.zone).date()
     with printout_language(session.school_locale):

@@ -25,8 +25,10 @@ from lms_desktop.school.courses.drafts import DraftDelete
 from lms_desktop.school.quizzes.bank import BankBatch
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.trust.grade_reports import GradeReport
+from tests.client.report_cards.sample_cards import FRANCE
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
+from tests.e2e.report_cards.marked_class import marked_class
 from tests.e2e.report_cards.year import start_year
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import paste, release
@@ -72,6 +74,41 @@ def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom) ->
         (work,) = await load_unresolved(omar, year.term)
         assert (work.name, work.remedy) == (mia.person.name, "Release the grade.")
         assert await load_unresolved(tom, year.term) == []
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario())
+
+
+def test_a_waiting_resit_stops_its_students_transcript_and_signed_card(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        form = await marked_class(classroom, FRANCE, "Ann Bo", "Maths")
+        await form.issue(0, Maths="6 12")
+        cards = await form.cards(0)
+        await signing.sign_cards(form.teacher, cards, cards.lines)
+        await close_terms(classroom.admin, form.terms[:1])
+        await laptop.leave()
+        form.teacher = await laptop.restart_offline()
+        await grade(form.teacher, classroom.assignment, classroom.students[0].person.number, 2000)
+        await form.transcript()
+
+        await form.resit(0, "Maths", "14")
+
+        with pytest.raises(InvalidInputError, match="waiting to sync"):
+            await form.transcript()
+        with pytest.raises(InvalidInputError, match="waiting to sync"):
+            await form.sign(0)
+        cards = await form.cards(0)
+        assert (await signing.sign_cards(form.teacher, cards, cards.lines[1:])).cards
+
+        await laptop.sync()
+        await form.sign(0)
+        assert "14/20" in await form.transcript()
+
+        await laptop.leave()
+        form.teacher = await laptop.restart_offline()
+        await form.withdraw(0, "Maths")
+        with pytest.raises(InvalidInputError, match="waiting to sync"):
+            await form.transcript()
 
     with add_laptop(classroom) as laptop:
         asyncio.run(scenario())
