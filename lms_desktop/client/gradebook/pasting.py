@@ -10,8 +10,8 @@ from lms_desktop.client.grading.offline.grade_sheets import (
     RosterIds,
     StudentRow,
     has_student_columns,
-    is_numbering,
     item_headings,
+    may_be_numbering,
 )
 from lms_desktop.client.tables.reader import read_pasted
 from lms_desktop.client.tables.sheet import Sheet, join_cells
@@ -133,8 +133,8 @@ class GradePaste:
         if len(filled) < 2:
             return
         doubtful = [source for source in filled if source not in targets]
-        first = sheet.values(filled[0])
-        if is_numbering(first) or self._matcher.may_be_ids(first):
+        doubtful += [source for source in filled if may_be_numbering(sheet.values(source))]
+        if self._matcher.may_be_ids(sheet.values(filled[0])):
             doubtful = filled
         if doubtful:
             raise InvalidInputError(

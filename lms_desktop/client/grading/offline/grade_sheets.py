@@ -35,7 +35,7 @@ NAME_ROLE = "name"
 ID_ROLE = "id"
 MAX_NAME_COLUMNS = 4
 MIN_NUMBERED_ROWS = 5
-"""Fewer consecutive numbers than this may well be grades."""
+"""Fewer ascending numbers than this may well be grades."""
 _TITLES_SHOWN = 6
 _NUMERIC = re.compile(r"[-+]?\d[\d\s.,/%]*")
 _ID_FIELDS = (RosterField.USERNAME, RosterField.ID, RosterField.EMAIL)
@@ -93,12 +93,22 @@ def has_student_columns(sheet: Sheet) -> bool:
     return any((sheet.roles or {}).get(role) for role in (NAME_ROLE, ID_ROLE))
 
 
-def is_numbering(values: Sequence[str]) -> bool:
-    """Return whether a column counts up in ones, as any part of a numbered list does."""
+def _list_steps(values: Sequence[str]) -> set[int]:
+    """Return the differences between adjacent cells, if there are enough and all are whole numbers."""
     digits = [text.removesuffix(".") for text in values]
     if len(digits) < MIN_NUMBERED_ROWS or not all(re.fullmatch(r"\d{1,12}", text) for text in digits):
-        return False
-    return all(second == first + 1 for first, second in pairwise(map(int, digits)))
+        return set()
+    return {second - first for first, second in pairwise(map(int, digits))}
+
+
+def _is_numbering(values: Sequence[str]) -> bool:
+    """Return whether a column counts up in ones, as any part of a numbered list does."""
+    return _list_steps(values) == {1}
+
+
+def may_be_numbering(values: Sequence[str]) -> bool:
+    """Return whether a column only counts up. Roll numbers have gaps where students have left."""
+    return min(_list_steps(values), default=0) > 0
 
 
 def describe_reading(sheet: Sheet) -> Iterator[str]:
@@ -311,7 +321,7 @@ class GradeSheetMatcher(Generic[S]):
         (chosen,) = graded
         for column in columns:
             values = sheet.values(column)
-            is_numeric = any(map(_NUMERIC.fullmatch, values)) and not is_numbering(values)
+            is_numeric = any(map(_NUMERIC.fullmatch, values)) and not _is_numbering(values)
             is_unfilled = column < chosen and sheet.headings[column] and not values
             if column != chosen and (is_numeric or is_unfilled):
                 return {}
@@ -342,7 +352,7 @@ class GradeSheetMatcher(Generic[S]):
 
     def _has_grades(self, sheet: Sheet, column: int) -> bool:
         values = sheet.values(column)
-        return any(map(self._is_grade, values)) and not is_numbering(values)
+        return any(map(self._is_grade, values)) and not may_be_numbering(values)
 
     def match_rows(self, sheet: Sheet) -> list[StudentRow[S]]:
         """Match each row below the headings. Rows that name the same student all get a problem."""
