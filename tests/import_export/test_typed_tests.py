@@ -44,6 +44,7 @@ LAYOUTS = {
     "task list": f"1. {GAS}\n- [x] Carbon dioxide\n- [ ] Neon\n2. {ORGAN}\n- [ ] Liver\n- [x] Heart",
     "no labels": f"1. {GAS}\n**Carbon dioxide**\nNeon\nArgon\n2. {ORGAN}\nLiver\n**Heart**\nLung",
     "keys last": f"Name: ______\n{TWO}Answer key\n1. a\n2. b\n",
+    "answer spaces": TWO.replace("1.", "____ 1.").replace("2.", "( ) 2.") + "Answer key\n1. a\n2. b\n",
     "keys on one line": f"{TWO}Answers: 1-A, 2-B",
     "keys without a heading": f"{TWO}1. A\n2. B",
     "keys in a table": f"{TWO}Answers\n| 1 | 2 |\n|---|---|\n| A | B |",
@@ -121,6 +122,9 @@ def test_a_layout_gives_questions_and_keys_without_their_marks(layout: str) -> N
         ("Red|Green|Blue", "Answer: A) Red and C) Blue", ""),
         ("Red|Green|Blue", "Answer: A) Red\nB) Green is wrong", ""),
         ("Red|Green|Blue", "Answer: A or C", ""),
+        ("Red|Green|Both A and B", "Answer: A and B", ""),
+        ("Red|Green|Blue|(a) & (c)", "Answer: A, C", ""),
+        ("Red|Green|Blue|Both A and C", "Answer: A and B", "AB"),
         ("Red|Green|Blue", "Answer: A) Red, Blue", ""),
         ("Name the metal|Name the gas", "Answer: A) iron", ""),
         ("Carbon dioxide|Neon", "Answer: A) Carbon dioxid", "A"),
@@ -210,6 +214,13 @@ def test_a_key_at_the_end_of_a_question_is_removed(stem: str) -> None:
     [
         ("1. Which? (B)\na) Red\nb) Green", "does not include the answer"),
         ("1. __B__ Which?\na) Red\nb) Green", "does not include the answer"),
+        ("1. Which? B\na) Red\nb) Green", "does not include the answer"),
+        ("B 1. Which?\na) Red\nb) Green", "does not include the answer"),
+        ("1. Grass is [u]green[/u].\na) Red\nb) Green", "does not include the answer"),
+        ("1. Grass is green. (True)", "does not include the answer"),
+        ("1. Which?\na) Red\nb) Green\nc) Blue (B)", "give away the answer"),
+        ("1. Which?\na) Red\nb) Green\nc) Blue\tB", "give away the answer"),
+        ("1. Which?\na) Red\nb) Green\nc) Blue Clé: B", "give away the answer"),
         ("1. The capital is Ans: Paris", "does not include the answer"),
         ("1. Which?\na) Red\nb) Green √", "give away the answer"),
         ("1. Which?\na) Red\nb) A tick ✓ shows it", "“shows it” was removed"),
@@ -218,6 +229,26 @@ def test_a_key_at_the_end_of_a_question_is_removed(stem: str) -> None:
 )
 def test_a_possible_key_or_lost_text_is_pointed_out(text: str, note: str) -> None:
     assert note in " ".join(questions(text)[0].notes)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1. A cell is **not** a source of vitamin B\na) True\nb) False",
+        "1. Which?\na) Vitamin C\nb) Vitamin A",
+        "1. Which?\na) Point (B)\nb) Point (A)",
+        "1. Explain why. (2 marks)",
+    ],
+)
+def test_ordinary_letters_and_brackets_are_not_pointed_out(text: str) -> None:
+    assert questions(text)[0].notes == ()
+
+
+def test_quantities_with_one_unit_are_no_answer_list() -> None:
+    parts = questions("1. How long?\n1 s\n2 s\n3 s\n2. What current?\n4 A\n1 A\n2 A")
+    assert [part.options for part in parts] == [("1 s", "2 s", "3 s"), ("4 A", "1 A", "2 A")]
+    assert keys(f"{TWO}1 A\n2 B") == ["A", "B"]
+    assert keys(f"{TWO}1 A\n2 A") == ["A", "A"]
 
 
 @pytest.mark.parametrize("label", ["2", "2 "])

@@ -44,7 +44,9 @@ MAX_TYPED_CHARS: Final = 2_000_000
 _MAX_SHORT_ANSWER_WORDS: Final = 3
 _FILLED_LETTER: Final = re.compile(
     rf"(?i)^[(\[_]++ *({LETTER}) *[)\]_]|(?:\s[(\[]|__) *({LETTER}) *[)\]_]++\.?$"
+    rf"|^({LETTER})\s++\d++[.)]\s|[.:?]\s++({LETTER})$"
 )
+_LAST_ASIDE: Final = re.compile(r"[.?]\s++[(\[][^\d()\[\]]{1,20}[)\]]$")
 _STORED_IMAGE: Final = re.compile(r"image:\w+|[0-9a-f]{16}\.\w+")
 
 PartKind = Literal["single_choice", "multiple_choice", "short_answer", "essay", "unused", "answer_list"]
@@ -220,11 +222,20 @@ def _settings(question: QuestionSegment, key: StatedKey) -> PartSettings:
 
 
 def _may_state_key(question: QuestionSegment) -> bool:
-    """Return whether the question's own text has a tick, an answer's label or a filled-in letter."""
+    """Return whether the question's own text has a tick, an answer's label or a filled-in answer."""
     text = " ".join(line.text for line in question.stem).strip()
     letters = {"".join(groups).lower() for groups in _FILLED_LETTER.findall(text)}
     has_letter = any(option.row.name.lower() in letters for option in question.options)
-    return has_letter or has_verdict(question.stem) or bool(INNER_ANSWER.search(text))
+    has_aside = not question.options and _LAST_ASIDE.search(text)
+    has_answer = has_letter or has_aside or INNER_ANSWER.search(text) or _emphasises_option(question)
+    return bool(has_answer) or has_verdict(question.stem)
+
+
+def _emphasises_option(question: QuestionSegment) -> bool:
+    """Return whether the question's text has a formatted part that repeats an option."""
+    options = {option.row.content.text.strip(" .").casefold() for option in question.options} - {""}
+    spans = (span for line in question.stem for span in line.spans(without=frozenset({"code", "i"})))
+    return any(span.marks and span.text.strip(" .").casefold() in options for span in spans)
 
 
 def _warnings(question: QuestionSegment) -> Iterator[str]:

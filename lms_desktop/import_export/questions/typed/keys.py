@@ -28,6 +28,7 @@ _AFFIX: Final = re.compile(
     rf"^(?:\*(?=\w)|{_SIGN}{{1,3}} )| (?:{_SIGN}{{1,3}}|[(\[][^\W\d]{{3,20}}[)\]]|[-–—] [^\W\d]{{3,20}})$"
 )
 """What could be a teacher's own mark: a sign before or after an option, or one word that is set off."""
+_LAST_LETTER: Final = re.compile(rf"(?i)(?:\s[(\[] ?|\t|  |[:=] ?){LETTER}[ .)\]]*$")
 _STYLES: Final = {
     "b": N_("Bold type"),
     "u": N_("Underlining"),
@@ -106,12 +107,14 @@ class KeyFinder:
     def notes(self, question: QuestionSegment) -> Iterator[str]:
         """Yield localised warnings about text that `option_texts` removes, and signs that it leaves."""
         removal = _("“{text}” was removed from an option.")
+        lone_mark = _("Only one option has “{text}”. Check that it does not give away the answer.")
         for affix in self._affixes.get(question, ()):
             if affix in self._unknown_marks:
                 yield removal.format(text=affix.strip())
             elif not any(map(str.isalpha, affix)):
-                note = _("Only one option has “{text}”. Check that it does not give away the answer.")
-                yield note.format(text=affix.strip())
+                yield lone_mark.format(text=affix.strip())
+        if not question.answers and (letter := _letter_after_options(question)):
+            yield lone_mark.format(text=letter)
         options = () if _are_ticks_content(question) else question.options
         for text in (line.text.strip() for option in options for line in option.lines):
             match = _VERDICT.search(text)
@@ -185,6 +188,16 @@ def _lone_affixes(question: QuestionSegment) -> dict[str, tuple[int, TypedLine]]
             if is_alone and rest.text.strip() not in texts and "code" not in line.styles[match.start()].marks:
                 affixes[match[0]] = (index, rest)
     return affixes
+
+
+def _letter_after_options(question: QuestionSegment) -> str:
+    """Return an option's letter that is set off at the end of the last option, and of no other."""
+    endings = [_LAST_LETTER.search(option.lines[-1].text) for option in question.options]
+    if not endings or any(endings[:-1]) or not (last := endings[-1]):
+        return ""
+    names = [option.row.name.lower() for option in question.options]
+    is_lone = _mentions(last[0], names) and not _mentions(last.string[: last.start()], names)
+    return last[0].strip() if is_lone else ""
 
 
 def _are_symbols_content(options: Sequence[TypedOption]) -> bool:
@@ -278,6 +291,8 @@ def _read_answer(question: QuestionSegment, answer: str) -> frozenset[int]:
     words = _SEPARATOR.sub(" ", answer).lower().split()
     if words and words == sorted(set(words)) and all(names.count(word) == 1 for word in words):
         named = frozenset(map(names.index, words))
+        if len(words) > 1:  # "A and B" can also mean the option "Both A and B".
+            repeated |= {index for index, text in enumerate(texts) if _mentions(text, names) == set(words)}
         is_aiken = any(row.line.text == f"ANSWER: {answer}" for row in question.rows) and len(answer) == 1
         return named if is_aiken or not repeated or repeated == named else frozenset()
     if repeated:
@@ -305,6 +320,11 @@ def _read_answer(question: QuestionSegment, answer: str) -> frozenset[int]:
     is_reason = match[2].endswith(("-", "–", "—"))
     is_same = index in mentioned or bool(get_close_matches(rest.lower(), [texts[index].lower()]))
     return frozenset({index} if is_label and is_alone and (is_reason or is_same) else ())
+
+
+def _mentions(text: str, names: Sequence[str]) -> set[str]:
+    """Return the options' names that are words of a text."""
+    return set(re.findall(r"\w+", text.lower())).intersection(names)
 
 
 def _equal_texts(texts: Sequence[str], answer: str) -> frozenset[int]:

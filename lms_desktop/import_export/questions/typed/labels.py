@@ -31,8 +31,10 @@ _INNER_OPTION: Final = re.compile(
     rf"(?<=[\s?:])(?:(?<=\s\s|.\t)[{TICKS}] ?|\*)?[(\[]?(?P<name>{LETTER})(?P<suffix>\.?\)\.?|\]|\.)\s*",
     re.IGNORECASE,
 )
+_ANSWER_SPACE: Final = r"(?:_{2,}+|\(\s*+\))\s*+"  # where a student writes the letter
 _NUMBER: Final = re.compile(
-    rf"(?:{_DECORATION}(?P<word>{_QUESTION_WORD})[ .:#-]{{0,4}}(?:no\.? ?)?|\s*+\(?)(?P<name>\d{{1,4}}+)"
+    rf"(?:{_DECORATION}(?P<word>{_QUESTION_WORD})[ .:#-]{{0,4}}(?:no\.? ?)?|\s*+(?:{_ANSWER_SPACE})?\(?)"
+    r"(?P<name>\d{1,4}+)"
     r"(?P<suffix> ?(?:\.?\)\.?|[.:।](?!\d)|[-–/](?=\s))|\t|(?(word)\b|(?!)))\s*",
     re.IGNORECASE,
 )

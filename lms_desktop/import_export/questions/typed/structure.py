@@ -12,6 +12,7 @@ from lms_desktop.import_export.questions.typed.lines import OBJECT, TypedLine
 
 _LOOKAHEAD: Final = 150  # lines
 _BARE_LETTER: Final = re.compile(rf"\s*{LETTER}", re.IGNORECASE)
+_QUANTITY: Final = re.compile(r"\s*+\d++ ?(?P<unit>\w)")
 _BULLET: Final = re.compile(rf"\s*+(?:{BULLET}\s*){{1,2}}")
 _ROMAN: Final = re.compile(r"\s*+\(?(i{1,3}|iv|vi{0,3})[.)]\s*", re.IGNORECASE)
 
@@ -228,7 +229,14 @@ class _Segmenter:
         ]
         restarts = self._kind(self._index + 1) is LineKind.NUMBER and self._rows[self._index + 1].ordinal == 1
         is_title = bullets == [True, True, False] and restarts
-        return kind is LineKind.TEXT and not is_title and not self._starts_answer_list(self._index)
+        is_answer_list = self._starts_answer_list(self._index) and not self._lists_quantities(self._index)
+        return kind is LineKind.TEXT and not is_title and not is_answer_list
+
+    def _lists_quantities(self, start: int) -> bool:
+        """Return whether lines that look like an answer list are options with one unit, as "2 s" is."""
+        lines = takewhile(letter_entries, (self._rows[index].line for index in self._ahead(start)))
+        quantities = [_QUANTITY.fullmatch(line.text) for line in lines]
+        return all(quantities) and len({match["unit"] for match in quantities if match}) == 1
 
     def _is_list_of_statements(self) -> bool:
         """Return whether this lettered list is followed by the real options, in another style."""
