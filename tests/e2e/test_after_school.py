@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.connection.link import Event, committed_only
 from lms_desktop.client.courses import course, drafts, staff
@@ -14,12 +16,17 @@ from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.recovery.unsent_work import UnsentWork, save_copies
 from lms_desktop.client.session import Session
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES
 from lms_desktop.school.revisions import list_edit_conflicts
 from lms_desktop.school.tentative import is_tentative
+from lms_desktop.views.recovery.change_text import describe_unsent
 from tests.e2e.lab import Classroom, edit_from_revision, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
@@ -118,6 +125,39 @@ async def test_the_author_is_told_of_a_rejected_item_and_of_the_edit_that_needed
     assert await new_items(teacher, classroom) == [("Rain", False)]
     rejected = {row.rejection for row in await list_own_rejections(teacher)}
     assert rejected == {published.record_id, edited.record_id}
+
+
+@async_test
+async def test_a_lesson_for_a_course_that_was_archived_meanwhile_can_be_saved(
+    classroom: Classroom, laptop: Laptop, tmp_path: Path
+) -> None:
+    notes = tmp_path / "notes.txt"
+    notes.write_text("Clouds are droplets.", "utf-8")
+    course_id = classroom.course
+    short = [QuizItem("Why does it rain?", Essay())]
+    long = [QuizItem(f"Part {number} " + "x" * (MAX_INLINE_BYTES // 9), Essay()) for number in range(10)]
+    await laptop.leave()
+    await course.archive_course(classroom.admin, course=course_id)
+    teacher = await laptop.restart_offline()
+    await drafts.publish(teacher, course=course_id, content=Material("Rain", text="It falls."))
+    await drafts.publish(teacher, course=course_id, content=Material("Snow", text="It settles."))
+    files = await drafts.validate_files([notes])
+    await drafts.save_draft(teacher, course=course_id, content=Material("Fog", text="It lifts."), files=files)
+    for questions in (short, long):
+        await ItemBank(teacher, course_id).add(questions)
+    await laptop.sync()
+
+    folder = tmp_path / "copies"
+    folder.mkdir()
+    items = await UnsentWork(teacher).load()
+    await save_copies(teacher, items, folder, lambda item: describe_unsent(item, teacher.zone))
+
+    saved = "\n".join(path.read_text("utf-8") for path in folder.rglob("*.txt"))
+    for text in ("It falls.", "It settles.", "It lifts.", "Clouds are droplets.", "Save a copy"):
+        assert text in saved
+    (exported,) = folder.glob("*.xml")
+    imported = [result.item.text for result in read_questions(exported.read_bytes()) if result.item]
+    assert sorted(imported) == sorted(question.text for question in short + long)
 
 
 @async_test

@@ -17,10 +17,15 @@ from lms_desktop.school.audit.rejections import (
     SubmissionDismiss,
     UnsentWorkReport,
 )
+from lms_desktop.school.courses.announcements import AnnouncementEdit, AnnouncementPublish
+from lms_desktop.school.courses.assignments import AssignmentEdit, AssignmentPublish
+from lms_desktop.school.courses.drafts import DraftSave
+from lms_desktop.school.courses.materials import MaterialEdit, MaterialPublish
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import OwnRecordSave, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import derive_record_id
@@ -62,6 +67,15 @@ _PREVENTS_RESUBMISSION: Final = frozenset(
         Outcome.NO_OPEN_ATTEMPT,
     }
 )
+_CONTENT_KINDS: Final = (
+    AnnouncementEdit.KIND,
+    AnnouncementPublish.KIND,
+    AssignmentEdit.KIND,
+    AssignmentPublish.KIND,
+    DraftSave.KIND,
+    MaterialEdit.KIND,
+    MaterialPublish.KIND,
+)
 _HEADINGS: Final = {
     Submission.KIND: N_("Your submission was rejected: “{title}”"),
     UnsentWorkReport.KIND: N_("Your submission was rejected: “{title}”"),
@@ -99,6 +113,12 @@ class RejectionNotice:
     def is_for_submission(self) -> bool:
         """Whether the notice is about a rejected submission."""
         return self.row.kind in WORK_KINDS
+
+
+def has_course_content(row: RejectionRow) -> bool:
+    """Return whether a rejected command holds a page, assignment or questions that its author can save."""
+    is_content = row.kind in _CONTENT_KINDS or row.record_type in (BankBatch.TYPE, QuizDraft.TYPE)
+    return is_content and row.code != Outcome.WRITTEN_BEFORE_ERASURE
 
 
 def describe_reason(code: int) -> str:
@@ -192,6 +212,8 @@ def _advise_author(row: RejectionRow) -> str:
         return _("The files were not kept. Submit again, or ask your instructor.")
     if has_text(row):
         return _("You can copy its text until you clear this notice.")
+    if has_course_content(row):
+        return _("To keep what you wrote, choose Save a copy in Unsent work before you clear this notice.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
         return _("Check that your latest changes are there, and make them again if they are not.")
     return _("It was not saved. Do it again if you still need it.")

@@ -1,4 +1,4 @@
-"""Sends the user's rejected messages, posts, grades and attendance again.
+"""Sends the user's rejected messages, posts, grades and attendance again, and reads rejected course content.
 
 A copy's ID is derived from the original's, so nothing is sent twice, even from two computers. A grade is
 saved as a draft, and only on top of the version that its author had seen.
@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.audit.rejections import clear_notice
+from lms_desktop.client.audit.rejections import clear_notice, has_course_content
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.recovery import held_changes, restorer
 from lms_desktop.client.recovery.lost_changes import LostChange, check_command, decrypt_change
@@ -65,6 +65,17 @@ async def resend_rejected(session: Session, rows: Sequence[RejectionRow]) -> Non
     if None in loaded:
         raise NotRestorableError(_("Part of this has been erased, and was not sent."))
     await clear_notice(session, rows[0].rejection)
+
+
+async def load_rejected_content(session: Session, rows: Sequence[RejectionRow]) -> list[LostChange]:
+    """Return the course content among a notice's commands, oldest first.
+
+    Raises:
+        NodeRequestError: A guest computer could not download a log entry.
+    """
+    await session.wait_for_keys()
+    loaded = [await _load(session, row) for row in reversed(rows) if has_course_content(row)]
+    return [change for change in loaded if change is not None]
 
 
 async def _load(session: Session, row: RejectionRow) -> LostChange | None:

@@ -20,8 +20,9 @@ from lms_desktop.client.files.blobs import StoredFiles, fetch_blob
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.quizzes.bank.import_export import export_questions
 from lms_desktop.client.recovery import held_changes, rejected_changes, restorer
-from lms_desktop.client.recovery.attachments import open_attachments
+from lms_desktop.client.recovery.attachments import open_attachments, read_questions
 from lms_desktop.client.recovery.held_changes import HeldChange
 from lms_desktop.client.recovery.lost_changes import LostChange, load_lost_changes
 from lms_desktop.client.session import Role, Session
@@ -61,6 +62,7 @@ class UnsentItem:
         why: What happened, and what to do.
         text: The content of a rejected message.
         change: Set for a lost or held change.
+        rejected: The course content that `notice` is about, oldest first.
         notice: Set if the ledger has recorded a rejection.
         open_files: Opens the files of the user's own submission, or a change's attachments if it has any.
         resend: Queues a lost submission as it was signed, or copies rejected changes. Raises `ClientError`.
@@ -77,12 +79,18 @@ class UnsentItem:
     why: str
     text: str = ""
     change: LostChange | None = None
+    rejected: Sequence[LostChange] = ()
     notice: RejectionNotice | None = None
     open_files: Callable[[], Awaitable[StoredFiles | None]] | None = None
     resend: Callable[[], Awaitable[None]] | None = None
     is_locked: bool = False
     is_replaced: bool = False
     is_error: bool = False
+
+    @property
+    def changes(self) -> Sequence[LostChange]:
+        """The changes whose content can be shown and saved."""
+        return self.rejected if self.change is None else (self.change,)
 
     @property
     def can_send(self) -> bool:
@@ -297,6 +305,8 @@ class UnsentWork:
             item = _describe_notice(notice)
             texts = await load_rejected_texts(session, notice.rows)
             item.text = "\n\n".join(f"{each.heading}\n{each.text}" for each in texts)
+            with suppress(NodeRequestError):  # The notice still says what was rejected.
+                item.rejected = await rejected_changes.load_rejected_content(session, notice.rows)
             if rejected_changes.can_resend(row):
                 item.resend = partial(rejected_changes.resend_rejected, session, notice.rows)
                 if not texts:
@@ -364,10 +374,25 @@ def _describe_notice(notice: RejectionNotice) -> UnsentItem:
     )
 
 
+async def _new_path(folder: Path, item: UnsentItem, suffix: str) -> Path:
+    path = folder / portable_name(item.what, suffix=suffix, max_bytes=100)
+    return await asyncio.to_thread(working_copies.unique_path, path)
+
+
+async def _open_all_files(session: Session, item: UnsentItem) -> list[StoredFiles]:
+    opened = [await open_attachments(session, change) for change in item.rejected]
+    if item.open_files:
+        opened.append(await item.open_files())
+    distinct = {tuple(each.files): each for each in opened if each is not None}  # Edits repeat their files.
+    return list(distinct.values())
+
+
 async def save_copies(
     session: Session, items: Sequence[UnsentItem], folder: Path, describe: Callable[[UnsentItem], str]
 ) -> None:
     """Save each item's files in a new subfolder, and what `describe` says of all but submissions as text.
+
+    Questions are saved as Moodle XML, which a question bank can import.
 
     Raises:
         ClientError: Some are locked, or could not be read or written. The others have been saved.
@@ -378,12 +403,14 @@ async def save_copies(
             if item.is_locked:
                 raise CannotDecryptError(_("Enter the passphrase that you had at the time."))
             if item.change is not None or item.open_files is None:
-                path = folder / portable_name(item.what, suffix=".txt", max_bytes=100)
-                path = await asyncio.to_thread(working_copies.unique_path, path)
+                path = await _new_path(folder, item, ".txt")
                 await asyncio.to_thread(write_file, path, describe(item).encode())
                 await remember_export(session, path)
-            files = await item.open_files() if item.open_files else None
-            if files is not None:
+            if questions := await read_questions(session, item.changes):
+                path = await _new_path(folder, item, ".xml")
+                await export_questions(path, questions)
+                await remember_export(session, path)
+            for files in await _open_all_files(session, item):
                 path = await save_all(files, folder / portable_name(item.what, max_bytes=100))
                 await remember_export(session, path)
         except ClientError as error:

@@ -6,6 +6,7 @@ from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.recovery.held_changes import HeldChange, HeldValue
 from lms_desktop.client.recovery.lost_changes import LostChange
+from lms_desktop.client.recovery.unsent_work import UnsentItem
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.tutor.tutor import TutorMode
@@ -33,6 +34,12 @@ _TIME_FIELD_LABELS = {
     "starts": N_("From"),
     "ends": N_("Until"),
 }
+
+
+def describe_unsent(item: UnsentItem, zone: str) -> str:
+    """Return what an item is, why it did not arrive, and its content."""
+    content = "\n\n".join(format_change_content(change, zone) for change in item.changes)
+    return "\n".join(filter(None, (item.what, item.why, item.text, content.strip())))
 
 
 def format_change_content(change: LostChange, zone: str) -> str:

@@ -17,7 +17,7 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.grade_changes.preview import confirm_changes
-from lms_desktop.views.recovery.change_text import format_change_content, summarize_change
+from lms_desktop.views.recovery.change_text import describe_unsent, summarize_change
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -125,8 +125,7 @@ class UnsentWorkDialog(Dialog):
         return "danger" if item.notice or item.key in self._failures else "warning"
 
     def _describe(self, item: UnsentItem) -> str:
-        content = format_change_content(item.change, self._session.zone) if item.change else item.text
-        return "\n".join(filter(None, (item.what, item.why, content)))
+        return describe_unsent(item, self._session.zone)
 
     def _start(self, work: Coroutine[Any, Any, None]) -> None:
         self.error_banner.set_message("")

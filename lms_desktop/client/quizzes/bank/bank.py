@@ -48,6 +48,14 @@ def random_id() -> int:
     return secrets.randbits(62) + 1
 
 
+async def read_batch(session: Session, batch: BankBatch) -> BankRevisions:
+    """Return a batch's revisions. Raises `ClientError` if its blob is unavailable."""
+    data = await read_blob(session, batch.blob) if batch.blob else batch.inline
+    with as_update_required():
+        revisions: BankRevisions = decode(BankRevisions, data, limit=2 * MAX_BANK_BYTES)
+    return revisions
+
+
 class ItemBank:
     """One course's questions, decrypted. `load` fetches only the batches that are new.
 
@@ -96,19 +104,13 @@ class ItemBank:
             for record in await load_records(self.session, BankBatch, course=self.course):
                 cached = self._batches.get(record.row.slot)
                 batches[record.row.slot] = _LoadedBatch(
-                    record.row, cached.revisions if cached else await self._read(record.content)
+                    record.row, cached.revisions if cached else await read_batch(self.session, record.content)
                 )
             if batches.keys() != self._batches.keys():
                 self._latest, self.questions = await asyncio.to_thread(self._merge, batches)
             self._batches = batches
             tentative = (batch for batch in batches.values() if is_tentative(batch.row.position))
             self.waiting = {revision.question for batch in tentative for revision in batch.revisions}
-
-    async def _read(self, batch: BankBatch) -> BankRevisions:
-        data = await read_blob(self.session, batch.blob) if batch.blob else batch.inline
-        with as_update_required():
-            revisions: BankRevisions = decode(BankRevisions, data, limit=2 * MAX_BANK_BYTES)
-        return revisions
 
     def _merge(
         self, batches: dict[int, _LoadedBatch]
