@@ -13,7 +13,6 @@ import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby
 from typing import Generic, TypeVar
 
 from msgspec.structs import replace
@@ -463,14 +462,15 @@ async def release_records(
     return results
 
 
-async def release_with_grades(
-    session: Session, *, course: int, assignment: int, students: Collection[int]
-) -> None:
-    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records that can be decrypted."""
-    due = await list_due_with_grades(session, course=course, assignment=assignment, students=students)
-    readable = [row for row, content in due if isinstance(content, RecordContent | UpdateRequiredError)]
-    for _type, rows in groupby(readable, key=lambda row: row.type):
-        await release_records(session, list(rows), wait_s=0)
+async def prepare_shares(
+    session: Session, rows: Sequence[RecordRow], requires: tuple[int, ...]
+) -> list[RecordShare]:
+    """Return the commands that release one student's records if `requires` is met (see `RecordShare`)."""
+    keys = await wrap_for_students(session, [(row, row.student) for row in rows])
+    return [
+        RecordShare(rows[0].course, keys[start : start + MAX_RECORDS_PER_COMMAND], requires)
+        for start in range(0, len(keys), MAX_RECORDS_PER_COMMAND)
+    ]
 
 
 async def list_due_with_grades(

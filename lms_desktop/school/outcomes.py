@@ -471,7 +471,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.PARTNER_CONFIRMED: N_("This student is already a confirmed partner. Only staff can remove them."),
     Outcome.TOO_MANY_PARTNERS: N_("You cannot name more partners. Remove one first."),
     Outcome.RELEASE_OUTDATED: N_(
-        "The script or its grade changed at the same time, so this was not released. Check it and try again."
+        "The grade or the work changed at the same time, so this was not released. Check it and try again."
     ),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.DEVICE_NOT_ALLOWED: N_(

@@ -42,7 +42,6 @@ from lms_desktop.client.paper.scripts import load_script
 from lms_desktop.client.records import (
     prepare_save,
     release_records,
-    release_with_grades,
     save_record,
     upload_blob,
 )
@@ -95,6 +94,7 @@ from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment, archive_material
 from tests.support.courses.discussions import add_topic, topic_content
 from tests.support.files.images import png
+from tests.support.grades.attachments import release_attachments
 from tests.support.grades.report_cards import add_tutor_group, issue_all
 from tests.support.grades.terms import define_terms
 from tests.support.paper.returned_scripts import return_quiz, wait_for_sync
@@ -223,7 +223,7 @@ async def plant_scripts(room: Classroom) -> tuple[list[int], list[bytes], dict[s
     for page in pages:
         await give_script(staff, **scope, student=student, pages=[page])
         if page is not unreleased:
-            await release_with_grades(staff, **scope, students=[student])
+            await release_attachments(staff, **scope, students=[student])
             await wait_for_sync(staff)
     await save_print_run(staff, PrintLayout("0" * 10, ()), **scope, students=())
     online = await open_exam(staff, room.course)

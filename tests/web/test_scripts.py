@@ -17,12 +17,12 @@ from lms_desktop.client.grading import regrade_requests
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.paper.scripts import save_script, set_absent
-from lms_desktop.client.records import release_with_grades
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.web.screens import shell
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.async_tests import async_test
+from tests.support.grades.attachments import release_attachments
 from tests.support.paper.quiz_scripts import find_answer
 from tests.support.paper.returned_scripts import (
     COMMENT,
@@ -71,7 +71,7 @@ def test_a_script_appears_with_its_grade_and_again_when_it_is_corrected(classroo
             assert "Your script" not in await tab.open("")
 
             await save_script(staff, Script(script.pages[1:], missing=(1,)), **scope, student=student)
-            await release_with_grades(staff, **scope, students=[student])
+            await release_attachments(staff, **scope, students=[student])
             await tab.wait_for("Your script was updated")
             assert "Page 1 of your copy was not scanned" in await tab.open(f"script/{work}")
             assert images(tab) == [page_jpeg(2)]
@@ -121,7 +121,7 @@ def test_answers_have_the_printed_letters_and_the_key_only_if_it_is_released(
             await tab.open(f"grade/{quiz.assignment}")
             shown = await tab.follow("Review answers")
             await give_script(staff, course=quiz.course, assignment=quiz.assignment, student=student)
-            await release_with_grades(
+            await release_attachments(
                 staff, course=quiz.course, assignment=quiz.assignment, students=[student]
             )
             await tab.wait_for("Your results are not available yet")  # They were read from another page.
@@ -226,7 +226,7 @@ async def test_pages_are_drawn_turned_retried_and_downloaded_in_chromium(
         assert (across, down) == pytest.approx((0.75, 0.25), abs=0.01)
 
         await give_script(staff, **scope, pages=[*script.pages[:2], lost])
-        await release_with_grades(
+        await release_attachments(
             staff, course=classroom.course, assignment=work, students=[student.person.number]
         )
         await expect(page.locator(".sheet")).to_have_count(3)

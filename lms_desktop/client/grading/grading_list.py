@@ -389,8 +389,8 @@ async def _find_unfinished_releases(
 ) -> set[int]:
     """Return the students who lack records that should have been released with their grade.
 
-    Those records follow the grade in another command, so a power cut can come between the two. For a test on
-    paper, `ScriptStatus.differs_from_release` notices that instead.
+    Those records follow the grade in other commands, which can be rejected or lost. For a test on paper,
+    `ScriptStatus.differs_from_release` notices that instead.
     """
     released_at = {status.student: status.released_at for status in statuses if status.released_at}
     if not released_at or assignment.content.kind.has_scripts:

@@ -1,5 +1,6 @@
 """A release publishes exactly the grades that its preview showed."""
 
+import asyncio
 from pathlib import Path
 from unittest.mock import patch
 
@@ -16,7 +17,9 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
+from tests.e2e.crashes import crash_after_first_write
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
@@ -54,18 +57,70 @@ async def test_a_grade_written_after_the_preview_is_not_released_by_it(
 @async_test
 async def test_releasing_again_finishes_an_interrupted_release(classroom: Classroom, tmp_path: Path) -> None:
     staff = classroom.instructor
+    assignment = classroom.assignment
+    preview = await grade_with_annotations(classroom, tmp_path)
+    with patch.object(grade_release, "prepare_attachments", return_value=[]):  # Only the grade arrives.
+        await release_grades(staff, preview=preview)
+    assert await count_released_annotations(classroom) == 0
+
+    await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
+    await settle_outbox(staff)
+    assert await count_released_annotations(classroom) == 1
+    assert (await preview_release(staff, assignment=assignment)).release_count == 0
+
+
+async def grade_with_annotations(classroom: Classroom, folder: Path) -> ReleasePreview:
+    """Draft a grade and annotations for the first student, and preview their release."""
+    staff = classroom.instructor
     student = classroom.students[0]
     assignment = classroom.assignment
-    await submit_file(student, assignment, pdfs.sample(tmp_path))
+    await submit_file(student, assignment, pdfs.sample(folder))
     (row,) = (await load_grading_list(staff, assignment=assignment, students=[student.person.number])).rows
     annotations = AnnotationBatch(row.versions[0].submission, ())
     await save_record(staff, annotations, course=classroom.course, assignment=assignment, student=row.student)
     await save_grade_draft(staff, assignment=assignment, row=row, points=700, feedback="")
-    with patch.object(grade_release, "release_attachments"):  # The power fails before this step.
-        await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
+    return await preview_release(staff, assignment=assignment)
 
-    await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
+
+async def count_released_annotations(classroom: Classroom) -> int:
+    records = await load_records(
+        classroom.students[0], AnnotationBatch, course=classroom.course, assignment=classroom.assignment
+    )
+    return len(records)
+
+
+@async_test
+async def test_a_power_cut_does_not_separate_a_grade_from_its_annotations(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    staff = classroom.instructor
+    preview = await grade_with_annotations(classroom, tmp_path)
+    with crash_after_first_write(staff):
+        await release_grades(staff, preview=preview)
+
     await settle_outbox(staff)
-    records = await load_records(student, AnnotationBatch, course=classroom.course, assignment=assignment)
-    assert [record.content for record in records] == [annotations]
-    assert (await preview_release(staff, assignment=assignment)).release_count == 0
+    page = await load_assignment_details(classroom.students[0], assignment=classroom.assignment)
+    assert page.grade is not None
+    assert await count_released_annotations(classroom) == 1
+
+
+def test_annotations_stay_private_if_a_release_from_home_is_rejected(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    staff = classroom.instructor
+    assignment = classroom.assignment
+
+    async def scenario(laptop: Laptop) -> None:
+        preview = await grade_with_annotations(classroom, tmp_path)
+        await laptop.leave()
+        await release_grades(await laptop.restart_offline(), preview=preview)
+        await laptop.leave()
+        (row,) = (line.row for line in preview.lines if line.will_release)
+        await save_grade_draft(staff, assignment=assignment, row=row, points=100, feedback="")
+        await laptop.sync()
+
+        assert (await load_assignment_details(classroom.students[0], assignment=assignment)).grade is None
+        assert await count_released_annotations(classroom) == 0
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario(laptop))

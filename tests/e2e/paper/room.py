@@ -8,10 +8,10 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.paper.arranging import confirm_scripts
 from lms_desktop.client.paper.pile import Pile, ScriptProblemKind, load_pile
 from lms_desktop.client.paper.scripts import load_script, load_scripts
-from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import Session
 from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.lab import Classroom
+from tests.support.grades.attachments import release_attachments
 from tests.support.paper.piles import add_scans, print_copies, read_as
 
 
@@ -59,7 +59,7 @@ class PaperRoom:
 
     async def release(self) -> None:
         students = (self.mia, self.yusuf)
-        await release_with_grades(
+        await release_attachments(
             self.teacher, course=self.course, assignment=self.assignment, students=students
         )
         await settle_outbox(self.teacher)

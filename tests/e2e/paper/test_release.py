@@ -7,13 +7,14 @@ import pytest
 
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.batch import send_all
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.feedback.annotation_store import AnnotationStore
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline.script_download import download_scripts
 from lms_desktop.client.grading.release.grade_release import release_grades
-from lms_desktop.client.grading.scripts.script_release import ScriptRelease, release_scripts
+from lms_desktop.client.grading.scripts.script_release import ScriptRelease, prepare_script_releases
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.documents import open_script
@@ -152,8 +153,11 @@ async def test_nodes_release_no_script_before_its_grade(room: GradingRoom) -> No
     grading_list = await load_grading_list(room.teacher, assignment=room.assignment)
     row = grading_list.rows[0]
     release = ScriptRelease(row.student, row.name, row.script, row.grade or 0)
+    batch = await send_all(
+        room.teacher, await prepare_script_releases(room.teacher, grading_list.row, [release])
+    )
     with pytest.raises(CommandRejectedError) as caught:
-        await release_scripts(room.teacher, grading_list.row, [release])
+        batch.raise_if_rejected()
     assert caught.value.code == Outcome.RELEASE_OUTDATED
     assert await room.visible() == (None, [])
 

@@ -6,10 +6,10 @@ from lms_desktop.assessment.paper.layout import Box, PrintedCopy, PrintedPage, P
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.paper.print_runs import load_layout, load_print_runs, save_print_run
 from lms_desktop.client.paper.scripts import load_script, load_scripts, read_page_image, set_absent
-from lms_desktop.client.records import release_with_grades
 from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
+from tests.support.grades.attachments import release_attachments
 from tests.support.paper.scripts import give_script, page_jpeg
 from tests.support.polling import eventually
 
@@ -30,7 +30,7 @@ async def test_a_student_reads_only_their_own_script_and_only_after_release(clas
     )
     assert await load_script(mia, **scope, student=number) is None
 
-    await release_with_grades(teacher, **scope, students=[number])
+    await release_attachments(teacher, **scope, students=[number])
     script = await eventually(lambda: load_script(mia, **scope, student=number))
     assert await read_page_image(mia, script.content.pages[0]) == page_jpeg(1)
     assert await load_script(other, **scope, student=number) is None

@@ -15,7 +15,6 @@ from lms_desktop.client.grading.student.own_answers import OwnAnswer
 from lms_desktop.client.key_sharing.rewrap import Rewrapper
 from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.paper.scripts import set_absent
-from lms_desktop.client.records import release_with_grades
 from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
@@ -24,6 +23,7 @@ from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import ScrollPage
 from tests.e2e.lab import sign_in
+from tests.support.grades.attachments import release_attachments
 from tests.support.paper.returned_scripts import (
     COMMENT,
     add_paper_assignment,
@@ -65,7 +65,7 @@ def test_a_script_is_announced_shown_saved_and_corrected(open_app, tmp_path: Pat
     mia.window.shell.navigate(Route("grades"))
     script = omar.run(give_script(staff, **scope, student=student))
     omar.run(pin_comment(staff, script.pages[1], (900, 900), **scope, student=student))
-    omar.run(release_with_grades(staff, **scope, students=[student]))
+    omar.run(release_attachments(staff, **scope, students=[student]))
     omar.run(wait_for_sync(staff))
     assert inbox(mia) == ["Your script was returned: “Map test”"]
     after = shown(mia, Route("assignment", work))
@@ -83,7 +83,7 @@ def test_a_script_is_announced_shown_saved_and_corrected(open_app, tmp_path: Pat
     first = script.pages[0]
     damaged = replace(first, image=replace(first.image, key=bytes(32)))
     omar.run(give_script(staff, **scope, student=student, pages=[damaged, script.pages[1]]))
-    omar.run(release_with_grades(staff, **scope, students=[student]))
+    omar.run(release_attachments(staff, **scope, students=[student]))
     omar.run(wait_for_sync(staff))
     assert inbox(mia) == ["Your script was updated: “Map test”"]
     mia.window.shell.navigate(Route("script", work))

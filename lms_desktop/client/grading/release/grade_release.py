@@ -10,6 +10,7 @@ import dataclasses
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.formatting import now_ms
@@ -23,7 +24,7 @@ from lms_desktop.client.grading.grading_list import (
 )
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.release.grade_attachments import (
-    release_attachments,
+    prepare_attachments,
     require_unchanged_scripts,
 )
 from lms_desktop.client.grading.release.regrading import regrade
@@ -230,15 +231,26 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     sent = []
     for start in range(0, len(drafts), limits.MAX_GRADES_PER_COMMAND):
         batch = slice(start, start + limits.MAX_GRADES_PER_COMMAND)
-        count = len(drafts[batch])
-        label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", count)
-        label = label.format(n=count, title=assignment.content.title)
-        sent.append(await session.send(GradeRelease(preview.assignment, wrapped_keys[batch]), label=label))
-        await release_attachments(session, assignment, drafts[batch])
+        sent.append(await _send_release(session, assignment, drafts[batch], wrapped_keys[batch]))
     for row in students:
         if not row.has_draft_grade:
             sent.append(await _release_again(session, row))
     return tuple(sent)
+
+
+async def _send_release(
+    session: Session,
+    assignment: AssignmentRow,
+    rows: Sequence[GradingRow],
+    wrapped_keys: tuple[GradeWrappedKey, ...],
+) -> WriteResult:
+    """Queue grades together with their attachments, so that a power cut does not separate them."""
+    label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", len(rows))
+    label = label.format(n=len(rows), title=assignment.content.title)
+    release = BatchWrite(GradeRelease(assignment.assignment, wrapped_keys), label, label)
+    batch = await send_all(session, [release, *await prepare_attachments(session, assignment, rows)])
+    batch.raise_if_rejected()
+    return batch.sent[0]
 
 
 async def _wrap_grade_keys(

@@ -6,6 +6,7 @@ Students' requests for a regrade are handled in `regrade_requests.py`.
 from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.client.batch import send_all
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grade_autosaves import SavedGradeForm
@@ -22,7 +23,7 @@ from lms_desktop.client.grading.grade_drafts import (
 )
 from lms_desktop.client.grading.grading_list import GradingRow, rubric_withhold_reason, would_remove_points
 from lms_desktop.client.grading.release.grade_attachments import (
-    release_attachments,
+    prepare_attachments,
     require_unchanged_scripts,
 )
 from lms_desktop.client.keys.encryption import GRADE, FeedbackFiles, GradeContent, encrypt_item
@@ -67,7 +68,8 @@ async def regrade(
             session, assignment, row, GradeContent(points, feedback, returned, rubric=rubric), autosaved
         )
         grade = session.last_writes[GRADE, assignment, row.student]
-    await release_attachments(session, record, [replace(row, grade=grade)])
+    attachments = await prepare_attachments(session, record, [replace(row, grade=grade)])
+    (await send_all(session, attachments)).raise_if_rejected()
     await copy_grades_to_partners(session, assignment, confirmed_partners([row]))
     return sent
 

@@ -10,24 +10,18 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.batch import BatchWrite
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.scripts.script_status import ScriptStatus
 from lms_desktop.client.paper.annotations import page_positions
-from lms_desktop.client.records import list_due_with_grades, load_records, wrap_for_students
+from lms_desktop.client.records import list_due_with_grades, load_records, prepare_shares
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quiz_records import QuizReview
-from lms_desktop.school.records import (
-    MAX_RECORDS_PER_COMMAND,
-    RecordContent,
-    RecordRow,
-    RecordShare,
-    list_records,
-)
+from lms_desktop.school.records import RecordContent, RecordRow, list_records
 
 
 class ScriptRelease(NamedTuple):
@@ -57,15 +51,12 @@ async def require_current_scripts(
             )
 
 
-async def release_scripts(
+async def prepare_script_releases(
     session: Session, assignment: AssignmentRow, releases: Sequence[ScriptRelease]
-) -> None:
-    """Let students read their scripts, with the annotations and quiz results.
+) -> list[BatchWrite]:
+    """Return the commands that let students read their scripts, with the annotations and quiz results.
 
-    Call this after sending the commands that release their grades.
-
-    Raises:
-        CommandRejectedError: A script or grade changed at the same time. The other students get theirs.
+    They must follow the commands that release the grades.
     """
     students = {release.student for release in releases}
     due = await list_due_with_grades(
@@ -79,11 +70,9 @@ async def release_scripts(
         rows += [row for row, content in own if _goes_with(content, release.script)]
         requires = (release.grade,) if script is None else (release.grade, script.item)
         label = _("Release of {name}'s script").format(name=release.name)
-        keys = await wrap_for_students(session, [(row, release.student) for row in rows])
-        for start in range(0, len(keys), MAX_RECORDS_PER_COMMAND):
-            share = RecordShare(assignment.course, keys[start : start + MAX_RECORDS_PER_COMMAND], requires)
-            writes.append(BatchWrite(share, label, release.name))
-    (await send_all(session, writes)).raise_if_rejected()
+        shares = await prepare_shares(session, rows, requires)
+        writes += [BatchWrite(share, label, release.name) for share in shares]
+    return writes
 
 
 def _goes_with(content: object, script: ScriptStatus) -> bool:
