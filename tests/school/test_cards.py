@@ -287,6 +287,13 @@ def test_closing_makes_reports_final_but_not_drafts_or_corrections(form: Form) -
     assert [row.item for row in list_current_reports(form.world.db, course_id, (form.room.ann,))] == [report]
 
 
+def test_a_student_gets_no_copy_of_a_grade_that_was_not_issued(form: Form) -> None:
+    report = form.accept(form.report())
+    copy = form.record(IssuedGrade.TYPE, content=fake_encrypted_item(student=1))
+    assert form.reject(replace(copy, parts=(report + 1,))) is Outcome.RELEASE_OUTDATED
+    form.accept(replace(copy, parts=(report,)))
+
+
 def test_a_students_copy_of_a_closed_grade_is_written_once(form: Form) -> None:
     copy = form.record(IssuedGrade.TYPE, parts=(form.accept(form.report()),))
     form.accept(copy)

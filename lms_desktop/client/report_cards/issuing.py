@@ -1,13 +1,14 @@
 """Issues a course's term grades to the students' tutor groups, and finds those that are out of date."""
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import partial
 
 from msgspec.structs import astuple, replace
 
-from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.batch import BatchResult, BatchWrite, send_all, wait_for_all
 from lms_desktop.client.connection.link import reads_committed
 from lms_desktop.client.courses.sync_guard import require_synced
 from lms_desktop.client.courses.terms import load_closed_terms
@@ -45,7 +46,6 @@ from lms_desktop.client.report_cards.wording import (
 )
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.records import RecordAddress, RecordSave, record_label
@@ -558,59 +558,67 @@ async def correct_grade(
 async def _send_reports(
     session: Session, sheet: TermSheet, pairs: Sequence[tuple[TermLine, TermReport]]
 ) -> BatchResult:
-    """Send reports, and then the students' copies of those that were not rejected."""
-    course_id = sheet.course.course
+    """Queue each report together with its student's copy, and return the outcomes of the reports."""
     edited_at = await session.edit_time()
-    batch = await send_all(
-        session, [await _prepare(session, sheet, line, report, edited_at) for line, report in pairs]
-    )
-    copies = []
-    for (line, report), sent in zip(pairs, batch.sent, strict=True):
-        if sent.item.state is not ItemState.REJECTED:
-            address = RecordAddress(course_id, 0, line.student, sheet.term.id)
-            copies.append(await _prepare_copy(session, address, report, sent.record_id))
-    await send_all(session, copies)
-    return batch
+    writes: list[BatchWrite] = []
+    for line, report in pairs:
+        writes += await _prepare(session, sheet, line, report, edited_at)
+    sent = (await send_all(session, writes)).sent
+    names = [line.tutee.name for line, _report in pairs]
+    return await wait_for_all(session, zip(names, sent[::2], strict=True))
 
 
 async def _prepare(
     session: Session, sheet: TermSheet, line: TermLine, report: TermReport, edited_at: int
-) -> BatchWrite:
+) -> tuple[BatchWrite, BatchWrite]:
+    """Return the commands for a report and for its student's copy, which must be built in this order."""
     address = RecordAddress(sheet.course.course, 0, line.student, sheet.term.id)
     replaces = version_to_replace(line.issued.row) if line.issued else None
     encrypt = await prepare_save(session, report, address, replaces, release=False)
+    build_copy = await _prepare_copy(session, address, report)
+    report_id = 0
 
     def build(command_id: CommandRef) -> RecordSave:
+        nonlocal report_id
+        report_id = command_id.reference
         return replace(encrypt(command_id), edited_at=edited_at)
 
-    return BatchWrite(build, record_label(report.TYPE), line.tutee.name)
+    name = line.tutee.name
+    return (
+        BatchWrite(build, record_label(report.TYPE), name),
+        BatchWrite(
+            lambda command_id: build_copy(report_id, command_id), record_label(IssuedGrade.TYPE), name
+        ),
+    )
 
 
 async def _prepare_copy(
-    session: Session, address: RecordAddress, report: TermReport, report_id: int
-) -> BatchWrite:
+    session: Session, address: RecordAddress, report: TermReport
+) -> Callable[[int, CommandRef], RecordSave]:
+    """Return a function that builds a student's copy from the IDs of the report and of its own command."""
     encrypt = await prepare_save(session, report.for_student(), address, None, release=True)
-    label = record_label(IssuedGrade.TYPE)
-    return BatchWrite(lambda command_id: replace(encrypt(command_id), parts=(report_id,)), label, label)
+    return lambda report_id, command_id: replace(encrypt(command_id), parts=(report_id,))
 
 
 async def share_issued_grades(session: Session, book: Gradebook) -> None:
     """Give a gradebook's students the copies of their issued grades that they lack.
 
-    A copy is missing if issuing was interrupted. Nothing is written while commands wait in the
-    outbox, because the copies may be among them.
+    A copy is missing if it was rejected or lost. Nothing is written while commands wait in the outbox,
+    because the copies may be among them.
     """
     if not (book.terms and book.course.is_staff) or await session.pending():
         return
     course_id = book.course.course
     rows = await session.query(list_issued_grades, course_id, tuple(line.student for line in book.lines))
     shared = {(row.student, row.slot) for row in rows}
+    label = record_label(IssuedGrade.TYPE)
     copies = []
     for record in await _load_current_reports(session, book):
         row = record.row
         if (row.student, row.slot) not in shared:
             address = RecordAddress(course_id, 0, row.student, row.slot)
-            copies.append(await _prepare_copy(session, address, record.content, row.item))
+            build_copy = await _prepare_copy(session, address, record.content)
+            copies.append(BatchWrite(partial(build_copy, row.item), label, label))
     await send_all(session, copies)
 
 

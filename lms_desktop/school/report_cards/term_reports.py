@@ -26,7 +26,7 @@ from lms_desktop.school.records import (
 from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.report_cards.closed_terms import was_enrolled_at_closing
 from lms_desktop.school.report_cards.tutor_groups import find_term_class, time_within, tutor_group_of
-from lms_desktop.school.rules import CommandContext, require, require_no_row
+from lms_desktop.school.rules import CommandContext, require, require_no_row, require_row
 from lms_desktop.school.schema import Database, Number, Numbers, length_range, multiline, single_line
 from lms_desktop.school.years import course_in_year_sql, is_term_closed, year_of_term
 from lms_desktop.wire import Count, Record, encode
@@ -205,6 +205,15 @@ class IssuedGrade(RecordContent):
     def padding_size(self) -> int:
         """The padded size in bytes, which is the same for every grade."""
         return _FIGURES_BYTES // 4
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Give the student no copy of a report that was rejected."""
+        if command.content.student is not None:
+            for report_id in command.parts:
+                require_row(
+                    db, Outcome.RELEASE_OUTDATED, "SELECT 1 FROM school_items WHERE item = ?", (report_id,)
+                )
 
     @classmethod
     def validate_amendment(cls, db: Database, command: RecordSave) -> None:

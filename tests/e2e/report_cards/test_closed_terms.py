@@ -13,6 +13,7 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep, Term
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import load_years, save_calendar, set_course_years, suggest_year_after
@@ -42,6 +43,7 @@ from lms_desktop.school.report_cards.term_reports import (
     SubjectCoefficient,
     TermCorrection,
 )
+from tests.e2e.crashes import crash_after_first_write
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.report_cards.term_totals import autumn_totals
@@ -228,6 +230,20 @@ def test_a_typed_grade_is_the_terms_total_everywhere(classroom: Classroom) -> No
         sheet = await year.grades()
         await issuing.withdraw_reports(omar, sheet, sheet.lines)
         assert await autumn_totals(classroom) == {"90%"}
+
+    play(classroom, scenario)
+
+
+def test_a_power_cut_does_not_separate_an_issued_grade_from_the_students_copy(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        sheet = await year.grades()
+        sheet.drafts.edit(classroom.students[0].person.number, ReportText("60%"))
+        await sheet.drafts.save()
+        with crash_after_first_write(omar):
+            await issuing.issue_reports(omar, sheet, sheet.lines[:1])
+        await settle_outbox(omar)
+        assert await autumn_totals(classroom) == {"60%"}
 
     play(classroom, scenario)
 
