@@ -30,14 +30,14 @@ def list_removable_drives() -> list[Path]:
 
 
 def is_on_own_disk(folder: Path, data_dir: Path) -> bool:
-    """Return whether `folder` shares a file system with the node's data, the system or the home folder.
+    """Return whether `folder` shares a disk with the node's data, the system or the home folder.
 
     That is true of a mount point whose drive is unplugged. A folder in memory counts too.
 
     Raises:
         OSError: The folder does not exist.
     """
-    return folder.stat().st_dev in _own_devices(data_dir) or is_in_memory(folder)
+    return external_disk(folder, data_dir) is None
 
 
 def external_disk(folder: Path, data_dir: Path) -> str | None:
@@ -49,10 +49,9 @@ def external_disk(folder: Path, data_dir: Path) -> str | None:
     Raises:
         OSError: The folder does not exist.
     """
-    if is_in_memory(folder):
-        return None
     disk = _disk_of(folder.stat().st_dev)
-    return None if disk in map(_disk_of, _own_devices(data_dir)) else disk
+    is_own = disk in map(_disk_of, _own_devices(data_dir)) or is_in_memory(folder)
+    return None if is_own else disk
 
 
 def is_in_memory(folder: Path) -> bool:
