@@ -18,6 +18,7 @@ from lms_desktop.school.people.appearance import AppearanceRow
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.reauthentication import reauthenticate
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.passphrase_dialogs import ChangePassphraseDialog
@@ -261,9 +262,13 @@ class SettingsPage(Page):
             self.session.set_pin("")
             self._show_pin()
         else:
-            dialog = PinDialog(self, self.session, self.messages)
-            dialog.accepted.connect(self._show_pin)
-            dialog.open()
+            self.tasks.start(self._choose_pin(), key="pin")
+
+    async def _choose_pin(self) -> None:
+        await reauthenticate(self, self.context)  # Otherwise a passer-by could unlock the window later.
+        dialog = PinDialog(self, self.session, self.messages)
+        dialog.accepted.connect(self._show_pin)
+        dialog.open()
 
     def _show_pin(self) -> None:
         relabel(self.pin, _("Remove P&IN") if self.session.has_pin else _("Set a P&IN ..."))

@@ -15,6 +15,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import idle_timer
 from lms_desktop.views.shell.settings import PinDialog
 from lms_desktop.views.signin.signin import LockView
+from lms_desktop.views.widgets.dialogs import Dialog
 from tests.views.actor import Actor
 from tests.views.school import get_demo_person
 
@@ -129,6 +130,16 @@ def test_pin_is_disabled_after_five_failures_but_passphrase_works(open_app) -> N
     omar.unlock("omar")
 
 
+def test_a_passer_by_cannot_set_a_pin(open_app) -> None:
+    omar: Actor = open_app("C").sign_in("omar")
+    omar.press("nav.settings")
+    omar.press("settings.pin", settle=False)
+    omar.wait_until(lambda: omar.window.findChildren(Dialog))
+    assert not omar.window.findChildren(PinDialog)
+    omar.press("reauthenticate.cancel")
+    assert not omar.window.findChildren(PinDialog)
+
+
 def test_student_pin_requires_school_setting(open_app) -> None:
     ines, mia = open_app("A").sign_in("ines"), open_app("B").sign_in("mia")
 
@@ -146,6 +157,7 @@ def test_student_pin_requires_school_setting(open_app) -> None:
     allow(True)
     mia.wait_for_text("or a PIN")
     mia.press("settings.pin", settle=False)
+    mia.reauthenticate()
     mia.type("pin.first", PIN)
     mia.type("pin.confirm", PIN)
     mia.press("pin.ok", settle=False)
