@@ -37,6 +37,7 @@ from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_fil
 from tests.support.async_tests import async_test
 from tests.support.files.pdf_text import page_text
 from tests.support.grades.gradebook import add_column, load, paste, percents, plan_paste, release, set_scheme
+from tests.support.people.accounts import reset
 from tests.support.polling import eventually
 from tests.support.recovery.orphans import abandoned_history, session_at
 from tests.support.small_school.gradebook import seed_gradebook
@@ -229,6 +230,19 @@ def test_only_an_unchanged_report_from_a_current_instructor_verifies(
     assert status(asyncio.run(report_by(classroom.admin))) == verify.EXIT_UNVERIFIABLE
     node.stop()
     assert status(report) == verify.EXIT_VALID
+
+
+def test_a_report_no_longer_verifies_after_its_signer_is_reset(classroom: Classroom, tmp_path: Path) -> None:
+    async def sign_report() -> bytes:
+        book = await load(classroom)
+        return await create_report(classroom.instructor, book, book.lines[0])
+
+    path = tmp_path / "report.pdf"
+    path.write_bytes(asyncio.run(sign_report()))
+    arguments = [str(path), "--data", str(classroom.school.nodes[0].data)]
+    assert verify.main(arguments) == verify.EXIT_VALID
+    asyncio.run(reset(classroom.admin, "omar"))
+    assert verify.main(arguments) == verify.EXIT_UNVERIFIABLE
 
 
 @pytest.mark.parametrize("text", ["A", "A 101\nF 0", "A 90\na 0", "A 90\nB 90\nF 0", "A 90\nB 80"])
