@@ -3,7 +3,7 @@
 Each database runs the migrations that it lacks. If the derived tables still have another schema, they are
 rebuilt from the log, and must reach the state digest that they had. Nothing is committed until all of that
 has succeeded, so a power cut, a full disk or a failure leaves the data as the previous release wrote it
-(ADR 0047 and 0105).
+(ADR 0105).
 """
 
 import asyncio
