@@ -59,4 +59,5 @@ nav:
       - messages.md
       - limits.md
       - known-limitations.md
+      - claims.md
       - benchmarks.md

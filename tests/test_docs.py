@@ -85,6 +85,30 @@ def test_referenced_modules_exist(document: Path) -> None:
         assert any(candidate.exists() for candidate in candidates), f"{name(document)} names {path}"
 
 
+@pytest.mark.parametrize("document", DOCUMENTS, ids=name)
+def test_named_tests_exist(document: Path) -> None:
+    """Paths may be relative to `tests/`."""
+    for path, test in re.findall(r"`(?:tests/)?([\w/]+\.py)::(\w+)`", document.read_text("utf-8")):
+        source = (ROOT / "tests" / path).read_text("utf-8")
+        is_defined = re.search(rf"^(async )?def {test}\(", source, re.MULTILINE)
+        assert is_defined, f"{name(document)} names {path}::{test}"
+
+
+def test_every_claim_names_a_test() -> None:
+    text = (ROOT / "docs" / "claims.md").read_text("utf-8")
+    rows = re.findall(r"^\| (?!Claim \|)(.+) \| (.*) \|$", text, re.MULTILINE)
+    assert rows
+    for claim, tests in rows:
+        for test in tests.split("<br>"):
+            assert re.fullmatch(r"`[\w/]+\.py::test_\w+`", test), claim
+
+
+def test_every_decision_record_is_in_the_index() -> None:
+    index = ROOT / "docs" / "adr" / "index.md"
+    listed = re.findall(r"^- \d+: .*\]\((\S+)\)$", index.read_text("utf-8"), re.MULTILINE)
+    assert sorted(listed) == sorted(path.name for path in index.parent.glob("0*.md"))
+
+
 def test_the_guided_reading_names_existing_functions() -> None:
     text = (ROOT / "docs" / "architecture.md").read_text("utf-8")
     steps = re.findall(r"^\| `([\w/]+)\.py` \| `([\w.]+)` \|", text, re.MULTILINE)
