@@ -345,6 +345,13 @@ async def load_records(  # noqa: PLR0913
     )
     if published_only:
         rows = [row for row in rows if row.student_wrapped_key is not None]
+    return await open_records(session, kind, rows, skip_locked=skip_locked)
+
+
+async def open_records(
+    session: Session, kind: type[C], rows: Sequence[RecordRow], *, skip_locked: bool = False
+) -> list[LoadedRecord[C]]:
+    """Decrypt rows that another query has loaded. See `load_records` for `skip_locked` and the errors."""
     records = []
     for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
         if not isinstance(content, CannotDecryptError):

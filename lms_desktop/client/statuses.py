@@ -9,7 +9,7 @@ from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, Ou
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.overrides import Accommodations
-from lms_desktop.school.grading.grades import list_grades_by_id
+from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_outstanding_assignments
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 
@@ -50,13 +50,19 @@ async def load_grade_results(session: Session, grade_ids: Collection[int]) -> di
     if not grade_ids:
         return {}
     rows = await session.query(list_grades_by_id, tuple(grade_ids))
+    return dict.fromkeys(grade_ids, GradeResult.UNREADABLE) | await classify_grades(session, rows)
+
+
+async def classify_grades(session: Session, rows: Sequence[GradeRow]) -> dict[int, GradeResult]:
+    """Like `load_grade_results`, for grades that are already loaded."""
+    if not rows:
+        return {}
     await session.wait_for_keys()
     if session.person.role is Role.STUDENT:
         grades = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, GradeContent)
     else:
         grades = await session.decryptor.decrypt_all_as_staff(rows, GradeContent)
-    results = {row.grade: grade_result(grade) for row, grade in zip(rows, grades, strict=True)}
-    return dict.fromkeys(grade_ids, GradeResult.UNREADABLE) | results
+    return {row.grade: grade_result(grade) for row, grade in zip(rows, grades, strict=True)}
 
 
 async def open_grades(

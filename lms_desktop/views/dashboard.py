@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.announcements import mark_seen
@@ -71,6 +72,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.focus import restore_focus
 from lms_desktop.views.widgets.icons import IconLabel, IconTile
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard, with_menu
@@ -147,6 +149,7 @@ class DashboardPage(Page):
         name = context.session.person.name  # Its first word may be a surname, or half of a given name.
         self._announcements: Sequence[AnnouncementRow] = ()
         self._last_rendered: tuple[int, tuple[object, ...]] | None = None
+        self._render: Callable[[], None] | None = None
         self._colours: api.CourseColours = {}
         self._top = wrap_layout(vbox(gap=12))
         self._inbox: Sequence[InboxEntry] = ()
@@ -167,7 +170,22 @@ class DashboardPage(Page):
     def set_inbox(self, entries: Sequence[InboxEntry]) -> None:
         if list(entries) != list(self._inbox):
             self._inbox = entries
-            self.refresh_if_idle()  # A load that is running has yet to build its cards.
+            self.on_inbox_changed()
+
+    def on_inbox_changed(self) -> None:
+        """Show the new notifications. Whatever else their cause has changed raises its own event."""
+        self.redraw()
+
+    def show_loaded(self, render: Callable[[], None]) -> None:
+        """Call `render`, which shows the data that has just been loaded, and keep it for `redraw`."""
+        self._render = render
+        render()
+
+    def redraw(self) -> None:
+        """Rebuild the cards after a part that loads separately has changed, without reloading the rest."""
+        if self._render is not None:
+            self._render()
+            QTimer.singleShot(0, self, lambda: restore_focus(self.window()))
 
     def _build_notification_row(self, numbered: tuple[int, InboxEntry]) -> RowButton:
         number, entry = numbered
@@ -299,7 +317,7 @@ class TeachingDashboard(DashboardPage):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context, route)
-        self.attention = AttentionSection(self)
+        self.attention = AttentionSection(self, self.redraw)
         self._attendance_offered: Sequence[object] = ()
 
     def on_leave(self) -> None:
@@ -429,21 +447,21 @@ class StudentDashboard(DashboardPage):
 
     async def load(self) -> None:
         overview = await api.load_student_overview(self.session)
-        self.show_overview(overview)
+        self.show_loaded(partial(self.show_overview, overview))
         self.refresh_after(time for item in overview.due for time in item.availability.transitions)
         if not self.is_loaded:  # A power cut may have interrupted a round of practice.
             self.context.run_in_background(send_results(self.session))
         self.tasks.start(self._load_reviews(), key="reviews")
 
     async def _load_reviews(self) -> None:
-        """Load the practice reviews that are due, and refresh the page if they have changed.
+        """Load the practice reviews that are due, and redraw the page if they have changed.
 
         This is separate from `load`, so that downloading a quiz cannot delay the page.
         """
         reviews = await load_due_reviews(self.session)
         if reviews != self._reviews:
             self._reviews = reviews
-            self.refresh()  # which keeps the focus on its row
+            self.redraw()
 
     def show_overview(self, overview: api.StudentOverview) -> None:
         """Rebuild the cards if the data has changed."""
@@ -553,7 +571,7 @@ class InstructorDashboard(TeachingDashboard):
     async def load(self) -> None:
         pending = await self.load_approvals()
         overview = await api.load_instructor_overview(self.session)
-        self.show_overview(overview, pending)
+        self.show_loaded(partial(self.show_overview, overview, pending))
         self.refresh_after(item.due for item in overview.to_grade)
         self.attention.schedule()
 
@@ -598,6 +616,10 @@ class AdministratorDashboard(TeachingDashboard):
             self._access_changes += 1
         super().on_changes(changes)
 
+    def on_inbox_changed(self) -> None:
+        """Load everything again, because no event reports an overdue backup or an offline machine."""
+        self.refresh_if_idle()  # A load that is running has yet to build its cards.
+
     def _reload_access(self) -> None:
         self._access_changes += 1
         self.refresh()
@@ -612,18 +634,19 @@ class AdministratorDashboard(TeachingDashboard):
     async def load(self) -> None:
         await self._load_access()
         pending = await self.load_approvals()
-        self.show_overview(await api.load_administrator_overview(self.session), pending)
+        overview = await api.load_administrator_overview(self.session)
+        self.show_loaded(partial(self.show_overview, overview, pending))
         self.tasks.start(self._check_space(), key="free_space")
         self.attention.schedule()
 
     async def _check_space(self) -> None:
-        """Load any warning about storage space, and refresh the page if it has changed.
+        """Load any warning about storage space, and redraw the page if it has changed.
 
         This is separate from `load`, so that a storage node that is switched off cannot delay the page.
         """
         if (warning := await load_space_warning(self.session)) != self._space_warning:
             self._space_warning = warning
-            self.refresh()
+            self.redraw()
 
     def show_overview(self, overview: api.AdministratorOverview, pending: Sequence[Approval]) -> None:
         """Rebuild the cards if the data has changed."""

@@ -29,6 +29,7 @@ from lms_desktop.client.discussions.topics import report_post, write_post
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.own_totals import load_own_totals
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline import returned_files
@@ -167,6 +168,8 @@ async def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classro
         assert await load_published_plan(phone, row) == dataclasses.replace(plan, items=items)
         books = [await load_gradebook(session, course=classroom.course) for session in (phone, student)]
         assert books[0].lines == books[1].lines
+        (total,) = await load_own_totals(phone)
+        assert [total] == await load_own_totals(student)
 
 
 async def plant_posts(room: Classroom, other_course: int) -> tuple[list[int], dict[str, bytes]]:

@@ -18,7 +18,7 @@ from lms_desktop.school.courses import (
     student_keys,
 )
 from lms_desktop.school.discussions import keys, listing, topics
-from lms_desktop.school.gradebook import gradebook
+from lms_desktop.school.gradebook import gradebook, own_gradebooks
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
 from lms_desktop.school.messages import threads
@@ -27,6 +27,7 @@ from lms_desktop.school.quizzes import quizzes
 from lms_desktop.school.report_cards import cards, seals, term_reports, tutor_groups
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
 from lms_desktop.school.tutor import tutor
+from lms_desktop.school.years import CURRENT_COURSES
 
 Query = Callable[..., object]
 SMALL_TABLES = {
@@ -94,6 +95,9 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (gradebook.list_gradebook_students, (1, 1)),
     (gradebook.list_manual_grades, (1, (1, 2))),
     (gradebook.list_read_counts, (1, (1, 2))),
+    (own_gradebooks.list_own_gradebooks, (1, CURRENT_COURSES)),
+    (assignments.list_student_assignments, (1, CURRENT_COURSES)),
+    (threads.list_last_student_posts, ((1, 2),)),
     (submission_status.list_gradebook_statuses, ((1, 2), (1, 2), (), False)),
     (grades.list_conflicting_grades, ((1, 2), (1, 2))),
     (grades.list_grade_conflicts, (1,)),

@@ -2,6 +2,7 @@
 
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.demo.content.programming import TITLE
 from lms_desktop.demo.school import DemoSchool, due_in_days
@@ -32,7 +33,8 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     await camera.capture_open_dialog("collect-work", window, "collect")
     student_window = open_window(school, "B")
     await sign_in(school, student_window, "mia")
-    workspace, _reporter = await current_page(student_window).context.workspaces.attend(assignment)
+    row = await get_assignment(staff, assignment)
+    workspace, _reporter = current_page(student_window).context.workspaces.attend(row)
     await workspace.open()
     await camera.capture_page("workspace", student_window, Route("assignment", assignment, TITLE))
     page = current_page(student_window)

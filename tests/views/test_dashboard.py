@@ -1,5 +1,7 @@
 """What the dashboards list, and how they tell courses apart."""
 
+from unittest.mock import patch
+
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
@@ -7,11 +9,13 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.student.own_grades import load_own_grades, status_badge
 from lms_desktop.client.overview import dashboard
+from lms_desktop.client.overview.inbox import InboxItem, InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.screen.page import InboxEntry
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
 from lms_desktop.views.widgets.theme import course_role
@@ -93,3 +97,13 @@ def test_a_tutor_who_sets_no_work_is_not_told_to_create_a_course(open_app) -> No
     helen.settle()
     assert "Create a course" not in helen.visible_text()
     assert "Nothing to grade" in helen.visible_text()
+
+
+def test_a_new_notification_is_shown_without_loading_the_dashboard_again(open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    mia.settle()
+    item = InboxItem(InboxKind.MESSAGE, (InboxKind.MESSAGE, 1), "Omar sent you a message", "Algorithms")
+    with patch.object(dashboard, "load_student_overview", wraps=dashboard.load_student_overview) as load:
+        mia.page.set_inbox([InboxEntry(item, "New", "accent", is_notification=True)])
+        mia.wait_for_text(item.title)
+    load.assert_not_called()

@@ -56,9 +56,9 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
             "course": 3,
             "assignment": 3,
             "graded assignment": 4,
-            "grades": 3,
+            "grades": 2,
             "course grades": 4,
-            "totals": 5,
+            "totals": 4,
         }
 
     with_phone(classroom, scenario)

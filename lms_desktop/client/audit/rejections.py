@@ -1,5 +1,6 @@
 """What authors and staff are told about rejected commands, and clearing those notices."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -129,9 +130,16 @@ async def load_author_notices(session: Session) -> list[RejectionNotice]:
     return [_author_notice(group, session.zone) for group in list(groups.values())[:MAX_NOTICES]]
 
 
-async def list_unrecorded_rejections(session: Session) -> list[OutboxItem]:
-    """Return the rejected items of the user's outbox that the ledger has no notice for, newest first."""
-    rejected = [item for item in await session.outbox() if item.state is ItemState.REJECTED]
+async def list_unrecorded_rejections(
+    session: Session, outbox: Sequence[OutboxItem] | None = None
+) -> list[OutboxItem]:
+    """Return the rejected items of the user's outbox that the ledger has no notice for, newest first.
+
+    Pass `outbox` if it has just been listed.
+    """
+    if outbox is None:
+        outbox = await session.outbox()
+    rejected = [item for item in outbox if item.state is ItemState.REJECTED]
     recorded = {row.rejection for row in await list_own_rejections(session)} if rejected else set()
     unrecorded = (item for item in rejected if derive_record_id(*item.key) not in recorded)
     return sorted(unrecorded, key=lambda item: item.queued_ms, reverse=True)

@@ -191,6 +191,8 @@ async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> 
 
     A value signed with a replaced key is marked as quarantined, unless a storage node already has it.
     """
+    if not candidates:
+        return []
     keys = await _signing_keys(session, {received.value.author for received in candidates})
     erasures = {row.person: row for row in await session.query(list_last_erasures, tuple(keys))}
     trusted = []

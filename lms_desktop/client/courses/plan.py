@@ -24,6 +24,7 @@ from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.drafts import list_drafts
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.plan import NO_SECTION, order_after_move
 from lms_desktop.school.courses.plan_items import (
     ItemKind,
@@ -270,30 +271,45 @@ async def load_plan(session: Session, course: int) -> Plan:
         InvalidInputError: The course has not been replicated to this machine.
     """
     row, own = await asyncio.gather(get_course(session, course), _load_own_statuses(session, course))
-    return await (_load_with_drafts(session, row) if row.is_staff else _load_published(session, row, own))
+    if row.is_staff:
+        return await _load_with_drafts(session, row)
+    own, rows = await asyncio.gather(
+        open_grades(session, own), session.query(list_plan_items, course, session.person.number)
+    )
+    return _build_published(row, rows, own)
 
 
-async def load_published_plan(session: Session, course: CourseRow) -> Plan:
-    """Load the plan as students see it. A draft section appears, unnamed, only if it has published items."""
-    return await _load_published(session, course, await _load_own_statuses(session, course.course))
+async def load_published_plan(
+    session: Session, course: CourseRow, accommodations: Accommodations | None = None
+) -> Plan:
+    """Load the plan as students see it. A draft section appears, unnamed, only if it has published items.
+
+    Unlike `load_plan`, this decrypts no grades, so do not use it to show a student's progress.
+
+    Args:
+        accommodations: The student's in this course, if the caller has already loaded them.
+    """
+    own = await _load_own_statuses(session, course.course, accommodations)
+    rows = await session.query(list_plan_items, course.course, session.person.number)
+    return _build_published(course, rows, own)
 
 
-async def _load_own_statuses(session: Session, course_id: int) -> list[SubmissionStatusRow]:
+async def _load_own_statuses(
+    session: Session, course_id: int, accommodations: Accommodations | None = None
+) -> list[SubmissionStatusRow]:
     if session.person.role is not Role.STUDENT:
         return []
     scope = CourseScope(course=course_id)
-    # A gateway also needs its permits to list the plan.
-    accommodations = await load_accommodations(session, scope)
+    if accommodations is None:  # A gateway also needs their permits to list the plan.
+        accommodations = await load_accommodations(session, scope)
     rows = await session.query(list_student_statuses, session.person.number, accommodations, scope=scope)
     return [row for row in rows if row.course == course_id]
 
 
-async def _load_published(session: Session, course: CourseRow, own: list[SubmissionStatusRow]) -> Plan:
-    own, rows = await asyncio.gather(
-        open_grades(session, own if course.is_student else []),
-        session.query(list_plan_items, course.course, session.person.number),
-    )
-    statuses = {status.assignment: status for status in own}
+def _build_published(
+    course: CourseRow, rows: Sequence[PlanItemRow], own: Sequence[SubmissionStatusRow]
+) -> Plan:
+    statuses = {status.assignment: status for status in own if course.is_student}
     unlisted = {number for number, status in statuses.items() if not status.is_listed}
     items = []
     section = NO_SECTION

@@ -10,7 +10,7 @@ from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import get_course
-from lms_desktop.school.gradebook.gradebook import CourseScheme, get_late_default
+from lms_desktop.school.gradebook.gradebook import CourseScheme, LateDefaultRow, get_late_default
 
 
 async def load_scheme(session: Session, course: int) -> GradingScheme:
@@ -19,16 +19,19 @@ async def load_scheme(session: Session, course: int) -> GradingScheme:
 
 
 async def load_default_scheme(session: Session, course: int) -> GradingScheme:
-    """Return the scheme that a course has until one is saved.
+    """Return the scheme that a course has until one is saved."""
+    rows = await session.query(get_late_default, course)
+    return build_default_scheme(rows[0]) if rows else GradingScheme()
+
+
+def build_default_scheme(row: LateDefaultRow) -> GradingScheme:
+    """Return a course's default scheme.
 
     Its late policy follows the school's clock and excuses granted time. A course that was created in a
     school year also averages its terms and skips school holidays.
     """
-    rows = await session.query(get_late_default, course)
-    if not rows:
-        return GradingScheme()
-    follows_calendar = rows[0].follows_calendar
-    late = LatePolicy(zone=rows[0].zone, excuses_granted_time=True, skips_school_holidays=follows_calendar)
+    follows_calendar = row.follows_calendar
+    late = LatePolicy(zone=row.zone, excuses_granted_time=True, skips_school_holidays=follows_calendar)
     return GradingScheme(late=late, weighted_by_term=follows_calendar, equal_terms=follows_calendar)
 
 

@@ -46,12 +46,29 @@ async def load_issued_totals(
         rows = await session.query(list_current_reports, course_id, students)
         reports = await decrypt_reports(session, rows)
         grades = [report.for_student() if isinstance(report, TermReport) else report for report in reports]
-    closed_at = {row.term: row.timestamp for row in await session.query(list_closed_terms)} if rows else {}
     totals = defaultdict(list)
+    for row, total in await _select_totals(session, rows, grades):
+        totals[row.student].append(total)
+    return totals
+
+
+async def open_own_issued_totals(session: Session, rows: Sequence[RecordRow]) -> dict[int, list[IssuedTotal]]:
+    """Return the totals in a student's rows of `list_issued_grades`, by course."""
+    totals = defaultdict(list)
+    for row, total in await _select_totals(session, rows, await decrypt_records(session, rows, IssuedGrade)):
+        totals[row.course].append(total)
+    return totals
+
+
+async def _select_totals(
+    session: Session, rows: Sequence[RecordRow], grades: Sequence[IssuedGrade | CannotDecryptError]
+) -> list[tuple[RecordRow, IssuedTotal]]:
+    closed_at = {row.term: row.timestamp for row in await session.query(list_closed_terms)} if rows else {}
+    totals = []
     for row, grade in zip(rows, grades, strict=True):
         if isinstance(grade, CannotDecryptError):
-            totals[row.student].append(IssuedTotal(row.slot, unreadable=True))
+            totals.append((row, IssuedTotal(row.slot, unreadable=True)))
         elif grade.is_override or row.slot in closed_at:
             since = row.timestamp if grade.is_override else max(row.timestamp, closed_at[row.slot])
-            totals[row.student].append(IssuedTotal(row.slot, grade.total.percent, grade.total.label, since))
+            totals.append((row, IssuedTotal(row.slot, grade.total.percent, grade.total.label, since)))
     return totals

@@ -8,9 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple, Self
 
-from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.assessment.rubrics import Scores
 from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.assessment.term_totals import IssuedTotal
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
 from lms_desktop.client.courses.granted_time import load_granted_time
@@ -37,9 +38,10 @@ from lms_desktop.client.keys.encryption import C, GradeContent
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.statuses import grade_result
-from lms_desktop.client.submissions.scores import Score
+from lms_desktop.client.submissions.scores import Score, load_submission_times
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import has_passed, to_local
 from lms_desktop.school.encrypted_items import EncryptedRow
@@ -52,14 +54,15 @@ from lms_desktop.school.gradebook.gradebook import (
     list_gradebook_students,
     list_manual_grades,
     list_read_counts,
-    list_submission_times,
 )
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
+from lms_desktop.school.records import RecordRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_gradebook_statuses
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
-from lms_desktop.school.years import CourseScope
+from lms_desktop.school.years import CourseScope, SchoolYear
 
 BATCH_CELLS = 600
 MAX_CACHED_MARKS = 250_000
@@ -92,6 +95,94 @@ class _Marks(NamedTuple):
 
 MarkCache = dict[tuple[int, bytes, _Scoring | None], _Marks]
 """Decrypted grades by (record ID, key commitment, scoring). An erasure changes the commitment."""
+
+
+class CourseSetup(NamedTuple):
+    """The rows from which a gradebook's columns, scheme and terms are built.
+
+    Attributes:
+        saved_schemes: The course's current scheme, or nothing if it has the default.
+        years: The course's own years.
+    """
+
+    course: CourseRow
+    saved_schemes: Sequence[LoadedRecord[CourseScheme]]
+    default_scheme: GradingScheme
+    assignments: Sequence[AssignmentRow]
+    manual_columns: Sequence[LoadedRecord[ManualColumn]]
+    years: Sequence[SchoolYear]
+    school_terms: Sequence[SchoolTerm]
+
+
+class LineRows(NamedTuple):
+    """The rows from which some students' lines are calculated. The first four may cover other courses too.
+
+    Attributes:
+        grades: By ID. They include the latest and the released grade of every status.
+        submission_times: See `load_submission_times`.
+        granted: See `load_granted_time`.
+        issued_totals: By student.
+        now: Cluster time, in Unix ms.
+    """
+
+    statuses: Sequence[SubmissionStatusRow]
+    grades: Mapping[int, GradeRow]
+    submission_times: Mapping[int, int]
+    granted: Mapping[tuple[int, int], GrantedTime]
+    manual_grades: Sequence[RecordRow]
+    issued_totals: Mapping[int, Sequence[IssuedTotal]]
+    now: int
+
+
+def build_gradebook(
+    setup: CourseSetup,
+    lines: tuple[GradebookLine, ...],
+    zone: str,
+    *,
+    complete: bool = False,
+    ungraded: bool = False,
+) -> Gradebook:
+    """Return a gradebook whose lines have no cells yet. See `GradebookLoader.open` for the options."""
+    saved = setup.saved_schemes
+    scheme = saved[0].content.scheme if saved else setup.default_scheme
+    columns = [
+        GradeItem(
+            row.content.title,
+            row.content.points,
+            scheme.rule_for(row.stable_id),
+            row,
+            row.content.scale,
+            row.archived,
+        )
+        for row in setup.assignments
+    ]
+    columns += [
+        GradeItem(
+            record.content.title,
+            record.content.points,
+            scheme.rule_for(record.row.slot),
+            scale=record.content.scale,
+            archived=record.content.deleted,
+        )
+        for record in sorted(setup.manual_columns, key=lambda record: record.row.slot)
+    ]
+    columns = [item for item in columns if complete or item.is_visible or (ungraded and item.expects_work)]
+    if setup.years:
+        terms = tuple(term for year in setup.years for term in terms_of(year, setup.school_terms))
+    else:
+        today = None if setup.course.archived else to_local(now_ms(), zone).date()
+        terms = select_course_terms(setup.school_terms, columns, scheme, today=today)
+    columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
+    return Gradebook(
+        setup.course,
+        scheme,
+        saved[0].row.item if saved else None,
+        tuple(columns),
+        lines,
+        False,
+        terms,
+        holidays=holidays_of(setup.years),
+    )
 
 
 class GradebookLoader:
@@ -163,50 +254,12 @@ class GradebookLoader:
             session.query(list_gradebook_students, course, viewer, viewer if is_student else student, former),
             load_course_years(session, course_row),
         )
-        scheme = saved[0].content.scheme if saved else default_scheme
-        columns = [
-            GradeItem(
-                row.content.title,
-                row.content.points,
-                scheme.rule_for(row.stable_id),
-                row,
-                row.content.scale,
-                row.archived,
-            )
-            for row in assignments
-        ]
-        columns += [
-            GradeItem(
-                record.content.title,
-                record.content.points,
-                scheme.rule_for(record.row.slot),
-                scale=record.content.scale,
-                archived=record.content.deleted,
-            )
-            for record in sorted(manual, key=lambda record: record.row.slot)
-        ]
-        columns = [
-            item for item in columns if complete or item.is_visible or (ungraded and item.expects_work)
-        ]
-        if years:
-            terms = tuple(term for year in years for term in terms_of(year, school_terms))
-        else:
-            today = None if course_row.archived else to_local(now_ms(), session.zone).date()
-            terms = select_course_terms(school_terms, columns, scheme, today=today)
-        columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
+        setup = CourseSetup(course_row, saved, default_scheme, assignments, manual, years, school_terms)
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
         )
-        book = Gradebook(
-            course_row,
-            scheme,
-            saved[0].row.item if saved else None,
-            tuple(columns),
-            lines,
-            include_drafts,
-            terms,
-            holidays=holidays_of(years),
-        )
+        book = build_gradebook(setup, lines, session.zone, complete=complete, ungraded=ungraded)
+        book = replace(book, include_drafts=include_drafts)
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         rubrics = (
             []
@@ -228,27 +281,35 @@ class GradebookLoader:
         Args:
             columns: Load only this many leading columns, and skip totals and the check for missing files.
         """
-        items = self.book.columns[:columns]
         students = tuple(line.student for line in lines)
-        cells, manual_cells, now, counts = await asyncio.gather(
-            self._load_assignment_cells(students, items, check_files=columns is None and not self._complete),
-            self._load_manual_cells(students, items),
-            self._session.now_ms(),
+        if columns is not None:
+            rows = await self._load_rows(students, self.book.columns[:columns])
+            loaded = await self.calculate_lines(lines, rows, columns=columns)
+            return [line._replace(total=None) for line in loaded]
+        rows, counts = await asyncio.gather(
+            self._load_rows(students, self.book.columns),
             self._session.query(list_read_counts, self.book.course.course, students),
         )
-        cells |= manual_cells
+        loaded = await self.calculate_lines(lines, rows)
+        read = {row.student: row.read for row in counts}
+        return [line._replace(read=read.get(line.student, 0)) for line in loaded]
+
+    async def calculate_lines(
+        self, lines: Sequence[GradebookLine], rows: LineRows, *, columns: int | None = None
+    ) -> list[GradebookLine]:
+        """Like `load_lines`, from rows that are already loaded, and without counting the materials read."""
+        items = self.book.columns[:columns]
+        check_files = columns is None and not self._complete
+        cells = await self._build_assignment_cells(rows, items, check_files=check_files)
+        cells |= await self._build_manual_cells(rows.manual_grades)
         loaded = [
             line._replace(cells=tuple(cells.get((line.student, item.id), _EMPTY_CELL) for item in items))
             for line in lines
         ]
         if self.book.terms:
-            issued = await load_issued_totals(self._session, self.book.course.course, students)
+            issued = rows.issued_totals
             loaded = [line._replace(issued_totals=tuple(issued.get(line.student, ()))) for line in loaded]
-        loaded = [calculate_line(self.book, line, now) for line in loaded]
-        if columns is not None:
-            return [line._replace(total=None) for line in loaded]
-        read = {row.student: row.read for row in counts}
-        return [line._replace(read=read.get(line.student, 0)) for line in loaded]
+        return [calculate_line(self.book, line, rows.now) for line in loaded]
 
     async def load_all(self) -> Gradebook:
         """Return `book` with all its cells and totals."""
@@ -257,22 +318,47 @@ class GradebookLoader:
             lines += await self.load_lines(batch)
         return replace(self.book, lines=tuple(lines))
 
-    async def _load_assignment_cells(
-        self, students: tuple[int, ...], items: Sequence[GradeItem], *, check_files: bool
-    ) -> Cells:
+    @property
+    def _needs_submission_times(self) -> bool:
+        return self._complete or bool(self.book.scheme.late.per_day)
+
+    async def _load_rows(self, students: tuple[int, ...], items: Sequence[GradeItem]) -> LineRows:
         session = self._session
-        assignments = {item.assignment.assignment: item.assignment for item in items if item.assignment}
+        course_id = self.book.course.course
+        assignments = _assignments_of(items)
         accommodations = tuple(entry for entry in self._accommodations if entry.student in students)
-        statuses = await session.query(
-            list_gradebook_statuses, students, tuple(assignments), accommodations, self._as_student
+        statuses, granted, manual_grades, now = await asyncio.gather(
+            session.query(
+                list_gradebook_statuses, students, tuple(assignments), accommodations, self._as_student
+            ),
+            self._load_granted_time(students, assignments),
+            self._load_manual_grades(students, items),
+            session.now_ms(),
         )
-        ids = {grade for status in statuses for grade in (status.grade, status.released) if grade}
-        grades = {row.grade: row for row in await session.query(list_grades_by_id, tuple(ids))}
+        ids = _grade_ids(statuses)
+        grades = await session.query(list_grades_by_id, tuple(ids)) if ids else []
+        return LineRows(
+            statuses=statuses,
+            grades={row.grade: row for row in grades},
+            submission_times=(
+                await load_submission_times(session, grades) if self._needs_submission_times else {}
+            ),
+            granted=granted,
+            manual_grades=manual_grades,
+            issued_totals=await load_issued_totals(session, course_id, students) if self.book.terms else {},
+            now=now,
+        )
+
+    async def _build_assignment_cells(
+        self, rows: LineRows, items: Sequence[GradeItem], *, check_files: bool
+    ) -> Cells:
+        assignments = _assignments_of(items)
+        statuses = [status for status in rows.statuses if status.assignment in assignments]
+        grades = {grade: rows.grades[grade] for grade in _grade_ids(statuses)}
         marks = await self._decrypt(
-            grades, GradeContent, await self._load_scoring(statuses, assignments, grades)
+            grades, GradeContent, await self._load_scoring(statuses, assignments, rows)
         )
         files = await self._find_missing_files(statuses, assignments) if check_files else {}
-        granted = await self._load_granted_time(students, assignments)
         self.due_dates.update(
             status.due for status in statuses if status.submission is None and status.expects_work
         )
@@ -287,7 +373,7 @@ class GradebookLoader:
             )
 
         def granted_to(status: SubmissionStatusRow) -> GrantedTime:
-            return granted.get((status.assignment, status.student), NO_GRANTED_TIME)
+            return rows.granted.get((status.assignment, status.student), NO_GRANTED_TIME)
 
         def is_late(status: SubmissionStatusRow) -> bool:
             if status.submitted is None or not self.book.scheme.late.excuses_granted_time:
@@ -340,7 +426,7 @@ class GradebookLoader:
         self,
         statuses: Sequence[SubmissionStatusRow],
         assignments: Mapping[int, AssignmentRow],
-        grades: Mapping[int, GradeRow],
+        rows: LineRows,
     ) -> dict[int, _Scoring]:
         """Return the scoring inputs of each latest or released grade, by grade ID.
 
@@ -352,11 +438,11 @@ class GradebookLoader:
         }
         students = {status.student for status in statuses}
         scores = await load_concurrent_scores(self._session, rubrics, students) if rubrics else {}
-        times = await self._load_submission_times(grades)
+        times = rows.submission_times if self._needs_submission_times else {}
         return {
             grade: _Scoring(
                 status.scale,
-                times.get(grades[grade].submission or 0),
+                times.get(rows.grades[grade].submission or 0),
                 status.points,
                 rubrics.get(status.assignment, 0) if grade == status.grade else 0,
                 scores.get((status.assignment, status.student), ()),
@@ -366,18 +452,14 @@ class GradebookLoader:
             if grade
         }
 
-    async def _load_submission_times(self, grades: Mapping[int, GradeRow]) -> dict[int, int]:
-        if not (self._complete or self.book.scheme.late.per_day):
-            return {}
-        graded = tuple(row.submission for row in grades.values() if row.submission)
-        return {
-            row.submission: row.submitted for row in await self._session.query(list_submission_times, graded)
-        }
-
-    async def _load_manual_cells(self, students: tuple[int, ...], items: Sequence[GradeItem]) -> Cells:
+    async def _load_manual_grades(
+        self, students: tuple[int, ...], items: Sequence[GradeItem]
+    ) -> list[RecordRow]:
         if items[-1].assignment is not None:  # manual columns come last
-            return {}
-        rows = await self._session.query(list_manual_grades, self.book.course.course, students)
+            return []
+        return await self._session.query(list_manual_grades, self.book.course.course, students)
+
+    async def _build_manual_cells(self, rows: Sequence[RecordRow]) -> Cells:
         latest = {(row.student, row.slot): row for row in rows if row.is_released or not self._as_student}
         released = {(row.student, row.slot): row for row in rows if row.is_released}
         needed = (*latest.values(), *released.values())
@@ -448,6 +530,14 @@ class GradebookLoader:
         rows = await self._session.query(list_submissions_by_id, tuple(required))
         lists = await load_file_lists(self._session, rows)
         return {number: find_missing_files(required[number], files) for number, files in lists.items()}
+
+
+def _assignments_of(items: Sequence[GradeItem]) -> dict[int, AssignmentRow]:
+    return {item.assignment.assignment: item.assignment for item in items if item.assignment}
+
+
+def _grade_ids(statuses: Sequence[SubmissionStatusRow]) -> set[int]:
+    return {grade for status in statuses for grade in (status.grade, status.released) if grade}
 
 
 def manual_mark(grade: ManualGrade) -> GradeMark:

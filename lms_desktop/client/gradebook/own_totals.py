@@ -1,13 +1,13 @@
 """The list of a student's course totals, which the app and the web page both show."""
 
-import asyncio
 from dataclasses import dataclass
 
 from lms_desktop.client.gradebook.explanation import format_total, summarize_term_totals
-from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.own_gradebooks import load_own_gradebooks
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.own_work import OwnWork, load_own_work
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.courses import CourseRow, list_courses
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.years import ALL_COURSES, CourseScope
 
 
@@ -27,18 +27,19 @@ class OwnTotal:
 
 
 async def load_own_totals(session: Session, scope: CourseScope = ALL_COURSES) -> list[OwnTotal]:
-    """Return the signed-in student's totals in `scope`: current courses first, then those archived or left.
+    """Return the signed-in student's totals in `scope`. See `calculate_own_totals`."""
+    return await calculate_own_totals(session, await load_own_work(session, scope))
+
+
+async def calculate_own_totals(session: Session, work: OwnWork) -> list[OwnTotal]:
+    """Return the totals of a student's work: current courses first, then those archived or left.
 
     A course is omitted if it has nothing to grade, or if the student left it without a grade. Raises like
     `load_gradebook`.
     """
-    courses = await session.query(list_courses, session.person.number, former=True, scope=scope)
-    courses = sorted(courses, key=lambda row: row.archived or not row.is_student)
-    books = await asyncio.gather(
-        *(load_gradebook(session, course=row.course, former=True) for row in courses)
-    )
+    books = await load_own_gradebooks(session, work)
     totals = []
-    for course, book in zip(courses, books, strict=True):
+    for book in sorted(books, key=lambda book: book.course.archived or not book.course.is_student):
         for line in book.lines:
             expects_grades = bool(book.items) and not line.former
             if line.percent is None and not line.unreadable and not expects_grades:
@@ -47,5 +48,5 @@ async def load_own_totals(session: Session, scope: CourseScope = ALL_COURSES) ->
             total = format_total(book.scheme, line.percent)
             if terms:
                 total = _("{term}: {total}").format(term=_("Whole year"), total=total)
-            totals.append(OwnTotal(course, book.title, total, terms))
+            totals.append(OwnTotal(book.course, book.title, total, terms))
     return totals

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -50,16 +51,18 @@ class HistoryEntry:
 
 async def load_grade_history(session: Session, *, assignment: int, student: int) -> tuple[HistoryEntry, ...]:
     """Return a grade's revisions, newest first. Students get only the released ones."""
-    is_own = session.person.number == student
-    query = list_released_grade_history if is_own else list_grade_history
-    rows = await session.query(query, assignment, student)
-    scale = (await get_assignment(session, assignment)).content.scale
-    values = (
-        [decrypt_own_grade(session, row).at_scale(scale) for row in rows]
-        if is_own
-        else await decrypt_grades(session, rows)
-    )
-    return tuple(map(HistoryEntry, rows, values))
+    if session.person.number == student:
+        rows = await session.query(list_released_grade_history, assignment, student)
+        return decrypt_own_history(session, rows, (await get_assignment(session, assignment)).content.scale)
+    rows = await session.query(list_grade_history, assignment, student)
+    return tuple(map(HistoryEntry, rows, await decrypt_grades(session, rows)))
+
+
+def decrypt_own_history(
+    session: Session, rows: Sequence[GradeRow], scale: PointScale
+) -> tuple[HistoryEntry, ...]:
+    """Decrypt the revisions of the signed-in student's grade, at the assignment's current `scale`."""
+    return tuple(HistoryEntry(row, decrypt_own_grade(session, row).at_scale(scale)) for row in rows)
 
 
 @dataclass(frozen=True, slots=True)

@@ -412,11 +412,15 @@ async def _load_summaries(session: Session, rows: Sequence[ThreadRow]) -> tuple[
         student_rows = [row for row in rows if row.student == student]
         contents = await _decrypt(session, student, student_rows, QuestionContent)
         decrypted.update(zip((row.question for row in student_rows), contents, strict=True))
-    for row in rows:
-        if row.is_from_staff and row.waiting is not None and row.student != session.person.number:
-            replies = [post for post in await session.query(list_posts, row.question) if not post.staff]
-            for reply in await _decrypt(session, row.student, replies[-1:], PostContent):
-                decrypted[row.question] = reply
+    replied = tuple(
+        row.question
+        for row in rows
+        if row.is_from_staff and row.waiting is not None and row.student != session.person.number
+    )
+    if replied:
+        posts = await session.query(school_threads.list_last_student_posts, replied)
+        replies = await session.decryptor.decrypt_all_as_staff(posts, PostContent)
+        decrypted.update(zip((post.question for post in posts), replies, strict=True))
     return tuple(_to_summary(row, decrypted[row.question], now, session.zone) for row in rows)
 
 

@@ -9,7 +9,7 @@ from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.session import Session
 from lms_desktop.client.statuses import open_grades
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments
+from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments, list_student_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, DeadlineSource
@@ -58,23 +58,24 @@ async def load_calendar(session: Session) -> list[CalendarEntry]:
     statuses = await session.query(list_student_statuses, user_id, accommodations, scope=CURRENT_COURSES)
     own = {row.assignment: row for row in await open_grades(session, statuses, unsubmitted_only=True)}
     now = await session.now_ms()
+    taken = await session.query(list_student_assignments, user_id, CURRENT_COURSES) if statuses else []
     entries: list[CalendarEntry] = []
     for course in await session.query(list_courses, user_id, scope=CURRENT_COURSES):
-        if course.archived or not (course.teaches or course.is_student):
+        if course.archived:
             continue
-        due_dates = await _load_due_dates(session, course)
         if course.teaches:
+            due_dates = _list_due_dates(course, await session.query(list_assignments, course.course))
             entries += await _with_extensions(session, due_dates, accommodations)
-        else:
-            entries += _for_student(due_dates, own, now)
+        elif course.is_student:
+            entries += _for_student(_list_due_dates(course, taken), own, now)
     return sorted((entry for entry in entries if entry.due != NO_DUE_DATE), key=lambda entry: entry.due)
 
 
-async def _load_due_dates(session: Session, course: CourseRow) -> list[CalendarEntry]:
+def _list_due_dates(course: CourseRow, assignments: Sequence[AssignmentRow]) -> list[CalendarEntry]:
     return [
         CalendarEntry(course, row, row.content.due)
-        for row in await session.query(list_assignments, course.course)
-        if not row.archived and row.content.due != NO_DUE_DATE
+        for row in assignments
+        if row.course == course.course and not row.archived and row.content.due != NO_DUE_DATE
     ]
 
 

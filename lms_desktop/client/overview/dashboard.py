@@ -28,7 +28,6 @@ from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
 from lms_desktop.school.people.people import list_people, list_signing_keys_of
-from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
     ProgressRow,
@@ -256,7 +255,7 @@ async def _count_unmarked_answers(session: Session, summary: GradingSummaryRow) 
 
     Grades are encrypted, so the node cannot tell such a draft from one that is ready for release.
     """
-    if not summary.drafts or not await session.query(get_quiz, summary.assignment):
+    if not (summary.drafts and summary.is_quiz):
         return summary
     try:
         grading_list = await load_grading_list(session, assignment=summary.assignment)

@@ -43,7 +43,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.discussions.listing import (
@@ -203,8 +203,9 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items += await _administrator_items(session)
     items += await _regrade_items(session)
     items += _announcement_items(session, announcements)
-    items += await _rejection_items(session)
-    items += await _unsynced_items(session)
+    outbox = await session.outbox()
+    items += await _rejection_items(session, outbox)
+    items += await _unsynced_items(session, outbox)
     return _sort_items(items)
 
 
@@ -237,7 +238,7 @@ async def reload_submission_items(
     items += await _partner_items(session)
     items += await _held_items(session, accommodations)
     items += await _rejected_work_items(session)
-    items += await _rejection_items(session)
+    items += await _rejection_items(session, await session.outbox())
     return _sort_items(items)
 
 
@@ -811,7 +812,7 @@ def _announcement_items(session: Session, announcements: Sequence[AnnouncementRo
     ]
 
 
-async def _rejection_items(session: Session) -> list[InboxItem]:
+async def _rejection_items(session: Session, outbox: Sequence[OutboxItem]) -> list[InboxItem]:
     """Return the user's rejected commands: those in the ledger, and those that only this outbox knows."""
     items = [
         InboxItem(
@@ -832,13 +833,13 @@ async def _rejection_items(session: Session) -> list[InboxItem]:
             outcome_message(item.code) if item.code is not None else "",
             item.queued_ms,
         )
-        for item in await list_unrecorded_rejections(session)
+        for item in await list_unrecorded_rejections(session, outbox)
     ]
 
 
-async def _unsynced_items(session: Session) -> list[InboxItem]:
+async def _unsynced_items(session: Session, outbox: Sequence[OutboxItem]) -> list[InboxItem]:
     """Return an item if commands are slow to sync. Without a quorum, the status bar already says so."""
-    unsynced = [item for item in await session.outbox() if item.state in (ItemState.SAVED, ItemState.SENDING)]
+    unsynced = [item for item in outbox if item.state in (ItemState.SAVED, ItemState.SENDING)]
     cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
     oldest = min((item.queued_ms for item in unsynced), default=cutoff)
     if oldest >= cutoff or not (await session.status()).quorum:

@@ -8,6 +8,7 @@ from lms_desktop.client.formatting import (
     format_size,
     now_ms,
 )
+from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.status_labels import countdown_badge
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -68,7 +69,11 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
 
 def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     """Return the (text, colour tone) of an assignment's status."""
-    deadline = details.deadline
+    return deadline_badge(details.deadline)
+
+
+def deadline_badge(deadline: StudentDeadline) -> tuple[str, str]:
+    """Like `assignment_badge`, for a caller that has only the student's status."""
     text, tone = countdown_badge(deadline.status, deadline.now, deadline.zone)
     return text, tone or "accent"
 

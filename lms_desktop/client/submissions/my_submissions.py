@@ -13,6 +13,7 @@ from lms_desktop.client.keys.encryption import SubmissionContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_summary
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_student_submissions
 from lms_desktop.school.years import ALL_COURSES, CourseScope
 
@@ -39,11 +40,17 @@ class SubmissionHistory:
     pending_count: int
 
 
-async def load_submission_history(session: Session, scope: CourseScope = ALL_COURSES) -> SubmissionHistory:
-    """Load and decrypt the signed-in student's submissions in `scope`."""
-    student = session.person.number
-    student_allowances = await load_accommodations(session, scope)
-    rows = await session.query(list_student_submissions, student, student_allowances, scope=scope)
+async def load_submission_history(
+    session: Session, scope: CourseScope = ALL_COURSES, accommodations: Accommodations | None = None
+) -> SubmissionHistory:
+    """Load and decrypt the signed-in student's submissions in `scope`.
+
+    Args:
+        accommodations: Those in `scope`, if the caller has already loaded them.
+    """
+    if accommodations is None:
+        accommodations = await load_accommodations(session, scope)
+    rows = await session.query(list_student_submissions, session.person.number, accommodations, scope=scope)
     rows = await excuse_granted_time(session, rows)
     committed_ids = {(row.author, row.client_session, row.seq) for row in rows}
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]

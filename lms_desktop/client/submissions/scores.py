@@ -1,7 +1,7 @@
 """The points that a grade is worth, given the current maximum, due date and late policy."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, Self
 
 from msgspec.structs import replace
@@ -16,6 +16,7 @@ from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import GradeRow
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
@@ -75,12 +76,19 @@ class Score(NamedTuple):
         )
         return max(first, *others, key=lambda pair: pair[0] - late.penalty(pair[0], possible, pair[1]))
 
+    def may_be_late(self, due: int) -> bool:
+        """Return whether any attempt was submitted after `due`. If not, no late policy deducts anything."""
+        return any(time is not None and has_passed(due, time) for time in self._times)
+
+    @property
+    def _times(self) -> tuple[int | None, ...]:
+        return self.submitted, *(other.submitted for other in self.others)
+
     def has_unknown_deduction(self, due: int, late: LatePolicy, granted: GrantedTime) -> bool:
         """Return whether the deduction depends on extra time that cannot be decrypted."""
         if not (granted.is_incomplete and late.excuses_granted_time and late.per_day):
             return False
-        times = (self.submitted, *(other.submitted for other in self.others))
-        return any(count_late_days(late, due, time, granted) for time in times)
+        return any(count_late_days(late, due, time, granted) for time in self._times)
 
 
 class OwnGrade(NamedTuple):
@@ -93,51 +101,58 @@ class OwnGrade(NamedTuple):
     late_penalty: int = 0
 
 
+async def load_submission_times(session: Session, grades: Iterable[GradeRow]) -> dict[int, int]:
+    """Return the time that decides each grade's late deduction (Unix ms), by the ID of its submission."""
+    submissions = tuple(row.submission for row in grades if row.submission)
+    rows = await session.query(list_submission_times, submissions) if submissions else []
+    return {row.submission: row.submitted for row in rows}
+
+
 async def count_own_grades(
-    session: Session, grades: Sequence[tuple[GradeRow, SubmissionStatusRow]]
+    session: Session, grades: Sequence[tuple[GradeRow, SubmissionStatusRow]], times: Mapping[int, int]
 ) -> list[OwnGrade]:
     """Decrypt the signed-in student's released grades, and apply their courses' late policies.
+
+    Args:
+        times: From `load_submission_times`.
 
     Raises:
         CannotDecryptError: A grade, or the extra time that its deduction depends on, cannot be decrypted.
     """
-    if not grades:
-        return []
-    submissions = tuple(row.submission for row, _status in grades if row.submission)
-    courses = list({status.course for _row, status in grades})
-    rows, late_policies = await asyncio.gather(
-        session.query(list_submission_times, submissions),
-        asyncio.gather(*(load_late_policy(session, course) for course in courses)),
-    )
-    times = {row.submission: row.submitted for row in rows}
+    scored = []
+    for row, status in grades:
+        stored = decrypt_own_grade(session, row)
+        scored.append((stored, Score.of(stored, stored.scale, times.get(row.submission or 0)), status))
+    late = [status for _stored, score, status in scored if score and score.may_be_late(status.enforced_due)]
+    courses = list({status.course for status in late})
+    late_policies = await asyncio.gather(*(load_late_policy(session, course) for course in courses))
     policies = dict(zip(courses, late_policies, strict=True))
     excused = [
         status.assignment
-        for _row, status in grades
+        for status in late
         if policies[status.course].per_day and policies[status.course].excuses_granted_time
     ]
     granted = await load_granted_time(session, excused, [session.person.number])
     return [
         _count_grade(
-            decrypt_own_grade(session, row),
-            times.get(row.submission or 0),
+            stored,
+            score,
             status,
-            policies[status.course],
+            policies.get(status.course, LatePolicy()),
             granted.get((status.assignment, status.student), NO_GRANTED_TIME),
         )
-        for row, status in grades
+        for stored, score, status in scored
     ]
 
 
 def _count_grade(
     stored: GradeContent,
-    submitted: int | None,
+    score: Score | None,
     status: SubmissionStatusRow,
     late: LatePolicy,
     granted: GrantedTime,
 ) -> OwnGrade:
     grade = stored.at_scale(status.scale)
-    score = Score.of(stored, stored.scale, submitted)
     if score is None or (status.exempt and not score.others):
         return OwnGrade(grade)
     if score.has_unknown_deduction(status.enforced_due, late, granted):

@@ -1,8 +1,10 @@
 """A student's view of one assignment: due date, submissions and grade."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+
+from msgspec.structs import asdict
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.audit.rejections import RejectionNotice, load_author_notices
@@ -14,10 +16,10 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.statuses import load_grade_results, open_grades
+from lms_desktop.client.statuses import OpenedStatusRow, classify_grades, grade_result, load_grade_results
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
-from lms_desktop.client.submissions.scores import count_own_grades
+from lms_desktop.client.submissions.scores import count_own_grades, load_submission_times
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
@@ -28,6 +30,7 @@ from lms_desktop.school.courses.assignments import (
     list_assignments,
     list_unseen_assignments,
 )
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.grading.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
@@ -61,21 +64,29 @@ class ReleasedGrade:
     Attributes:
         content: If the grade cannot be decrypted, this has no points and its feedback explains why.
         is_regraded: The grade replaces one that was released earlier for the same submission.
+        revisions: All the grades that were released for the assignment, newest first.
+        annotations: The released annotations on all of the student's versions.
         annotated_versions: The submissions that have released annotations, newest first.
         late_penalty: The hundredths of a point that the course total deducts from `content.points`.
         is_for_earlier_version: The student's current submission is not the one that counts.
-        is_readable: False until staff have encrypted the grade to the student's current keys.
     """
 
     row: GradeRow
     content: GradeContent
+    result: GradeResult
     max_points: int
     is_regraded: bool
+    revisions: tuple[GradeRow, ...]
+    annotations: tuple[Annotation, ...]
     annotated_versions: tuple[SubmissionRow, ...]
     grading: GradingType = GradingType.POINTS
     late_penalty: int = 0
     is_for_earlier_version: bool = False
-    is_readable: bool = True
+
+    @property
+    def is_readable(self) -> bool:
+        """False until staff have encrypted the grade to the student's current keys."""
+        return not self.result.is_unreadable
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +98,7 @@ class AssignmentDetails:
         conflicting_version: Number of the latest version if it lost a conflict with an earlier one.
         pending: Submissions that are still in this computer's outbox, newest first.
         rejection: The notice of their latest rejected submission, until it is resolved or cleared.
+        accommodations: The student's extensions and exemptions in the whole course.
     """
 
     row: AssignmentRow
@@ -98,6 +110,7 @@ class AssignmentDetails:
     pending: tuple[OutboxItem, ...]
     grade: ReleasedGrade | None
     rejection: RejectionNotice | None = None
+    accommodations: Accommodations = ()
 
     @property
     def graded_version(self) -> SubmissionRow | None:
@@ -138,17 +151,22 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
             _("You are not enrolled in this assignment's course."), location=row.content.title
         )
     committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
-    statuses, versions, pending, grade = await asyncio.gather(
-        open_grades(session, await excuse_granted_time(session, statuses)),
-        excuse_granted_time(session, versions),
-        _pending_submissions(session, assignment, committed_ids),
-        load_released_grade(session, statuses[0]),
+    (status,), versions = await asyncio.gather(
+        excuse_granted_time(session, statuses), excuse_granted_time(session, versions)
     )
+    pending, grade = await asyncio.gather(
+        _pending_submissions(session, assignment, committed_ids),
+        load_released_grade(session, status, versions),
+    )
+    if grade is not None:
+        status = OpenedStatusRow(
+            **asdict(status), released_result=grade.result, draft_result=GradeResult.NONE
+        )
     conflicting = find_conflicting_version(versions)
     override = override_set.effective.get((assignment, student))
     return AssignmentDetails(
         row,
-        StudentDeadline(statuses[0], row.content.due, now, session.zone),
+        StudentDeadline(status, row.content.due, now, session.zone),
         override.content.extension_reason if override else "",
         override.content.exemption_reason if override else "",
         tuple(versions),
@@ -158,6 +176,7 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         next(
             (each for each in notices if each.is_for_submission and each.row.assignment == assignment), None
         ),
+        override_set.accommodations,
     )
 
 
@@ -261,36 +280,50 @@ async def unsubmit(session: Session, *, version: SubmissionRow) -> WriteResult:
     return await session.send(command, label=_("Unsubmit “{title}”").format(title=version.title))
 
 
-async def load_released_grade(session: Session, status: SubmissionStatusRow) -> ReleasedGrade | None:
+async def load_released_grade(
+    session: Session,
+    status: SubmissionStatusRow,
+    versions: Sequence[SubmissionRow],
+    times: Mapping[int, int] | None = None,
+) -> ReleasedGrade | None:
     """Decrypt the signed-in student's grade for an assignment, or return None if none is released.
+
+    Args:
+        versions: Their submissions to the assignment, newest first.
+        times: The result of `load_submission_times` for this grade, if the caller already has it.
 
     Raises:
         CannotDecryptError: The grade cannot be decrypted.
     """
     if status.released is None:
         return None
-    history, annotated_versions = await asyncio.gather(
+    history, annotations = await asyncio.gather(
         session.query(list_released_grade_history, status.assignment, session.person.number),
-        _annotated_versions(session, status),
+        load_released_annotations(session, course=status.course, assignment=status.assignment),
     )
-    for position, row in enumerate(history):
-        if row.grade == status.released:
-            has_earlier_grade = any(old.submission == row.submission for old in history[position + 1 :])
-            (grade,) = await count_own_grades(session, [(row, status)])
-            results = await load_grade_results(session, [row.grade] if grade.content.points is None else [])
-            return ReleasedGrade(
-                row,
-                grade.content,
-                status.points,
-                row.correction or has_earlier_grade,
-                annotated_versions,
-                status.grading,
-                grade.late_penalty,
-                is_for_earlier_version=row.submission is not None
-                and status.submission not in (None, row.submission),
-                is_readable=not results.get(row.grade, GradeResult.NONE).is_unreadable,
-            )
-    return None
+    position = next((index for index, row in enumerate(history) if row.grade == status.released), None)
+    if position is None:
+        return None
+    row, *earlier = history[position:]
+    if times is None:
+        times = await load_submission_times(session, [row])
+    (grade,) = await count_own_grades(session, [(row, status)], times)
+    # A grade that awaits the student's new keys has an explanation as its feedback, but is not feedback.
+    results = await classify_grades(session, [row] if grade.content.points is None else [])
+    annotated = {annotation.submission for annotation in annotations}
+    return ReleasedGrade(
+        row=row,
+        content=grade.content,
+        result=results.get(row.grade, grade_result(grade.content)),
+        max_points=status.points,
+        is_regraded=row.correction or any(old.submission == row.submission for old in earlier),
+        revisions=tuple(history),
+        annotations=tuple(annotations),
+        annotated_versions=tuple(version for version in versions if version.submission in annotated),
+        grading=status.grading,
+        late_penalty=grade.late_penalty,
+        is_for_earlier_version=row.submission is not None and status.submission not in (None, row.submission),
+    )
 
 
 async def load_released_annotations(session: Session, *, course: int, assignment: int) -> list[Annotation]:
@@ -299,15 +332,6 @@ async def load_released_annotations(session: Session, *, course: int, assignment
         session, AnnotationBatch, course=course, assignment=assignment, skip_locked=True
     )
     return list(merge_batches({record.row.slot: record.content for record in records}))
-
-
-async def _annotated_versions(session: Session, status: SubmissionStatusRow) -> tuple[SubmissionRow, ...]:
-    annotations, versions = await asyncio.gather(
-        load_released_annotations(session, course=status.course, assignment=status.assignment),
-        session.query(list_submission_versions, status.assignment, status.student, ()),
-    )
-    annotated = {annotation.submission for annotation in annotations}
-    return tuple(version for version in versions if version.submission in annotated)
 
 
 async def _pending_submissions(

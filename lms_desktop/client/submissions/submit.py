@@ -43,7 +43,7 @@ from lms_desktop.client.submissions.student_assignment import get_outbox_assignm
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, ItemState, OutboxItem
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, RequiredFile
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, RequiredFile
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.erasures import ErasureStamp
@@ -286,10 +286,18 @@ async def refresh_selection(
 
 async def new_selection(session: Session, *, assignment: int) -> PreparedSubmission:
     """Return an empty selection with the assignment's limits and the last version, even if withdrawn."""
-    content = (await get_assignment(session, assignment)).content
+    row = await get_assignment(session, assignment)
+    return await empty_selection(session, row, await _list_versions(session, assignment))
+
+
+async def empty_selection(
+    session: Session, row: AssignmentRow, versions: Sequence[SubmissionRow]
+) -> PreparedSubmission:
+    """Like `new_selection`, given the assignment and the student's `versions`, newest first."""
+    content = row.content
     starter_files = content.files.files if content.files is not None else ()
     empty = PreparedSubmission((), (), (), content.required_files, content.max_bytes, starter_files)
-    last = await _last_version(session, assignment)
+    last = _find_last_version(versions)
     if last is None:
         return empty
     try:
@@ -495,10 +503,15 @@ async def resend_submission(
         return None
 
 
-async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
-    """Return the rejected submissions that only the local outbox knows, and that no later one supersedes."""
+async def list_rejected_submissions(
+    session: Session, outbox: Sequence[OutboxItem] | None = None
+) -> tuple[OutboxItem, ...]:
+    """Return the rejected submissions that only the local outbox knows, and that no later one supersedes.
+
+    Pass `outbox` if it has just been listed.
+    """
     rejected = []
-    for item in await list_unrecorded_rejections(session):
+    for item in await list_unrecorded_rejections(session, outbox):
         if item.kind == Submission.KIND:
             assignment = await get_outbox_assignment(session, item)
             if assignment is not None and not await _is_superseded(session, assignment, item):
@@ -712,8 +725,15 @@ def _outbox_label(title: str) -> str:
 
 
 async def _last_version(session: Session, assignment: int) -> SubmissionRow | None:
-    rows = await session.query(list_submission_versions, assignment, session.person.number, ())
-    return next((row for row in rows if not row.conflicting), None)
+    return _find_last_version(await _list_versions(session, assignment))
+
+
+async def _list_versions(session: Session, assignment: int) -> list[SubmissionRow]:
+    return await session.query(list_submission_versions, assignment, session.person.number, ())
+
+
+def _find_last_version(versions: Sequence[SubmissionRow]) -> SubmissionRow | None:
+    return next((row for row in versions if not row.conflicting), None)
 
 
 async def _find_replaced(session: Session, assignment: int, *, is_remote: bool) -> int | None:

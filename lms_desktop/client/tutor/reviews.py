@@ -75,8 +75,11 @@ class ClassSkills:
 async def load_own_skills(session: Session, course: int, *, due_only: bool = False) -> OwnSkills:
     """Return the student's skills. The course's practice quizzes are opened only if there are any."""
     history = await load_own_history(session, course)
-    states = await asyncio.to_thread(derive_mastery, history.results, session.zone, await session.now_ms())
-    states = [state for state in states if state.is_due or not due_only]
+    states = []
+    if history.results:
+        now = await session.now_ms()
+        derived = await asyncio.to_thread(derive_mastery, history.results, session.zone, now)
+        states = [state for state in derived if state.is_due or not due_only]
     problems = []
     if history.unreadable:
         problems.append(

@@ -19,6 +19,7 @@ from lms_desktop.client.workspaces.workspace import (
     Workspace,
     locate_workspace,
 )
+from lms_desktop.school.courses.assignments import AssignmentRow
 
 POLL_INTERVAL_S: Final = 10.0
 FLUSH_TIMEOUT_S: Final = 15.0
@@ -50,12 +51,12 @@ class WorkspaceManager:
         """The workspaces whose folders are in use."""
         return [workspace for workspace in self._workspaces.values() if workspace.is_open]
 
-    async def attend(self, assignment: int) -> tuple[Workspace, PresenceReporter]:
+    def attend(self, row: AssignmentRow) -> tuple[Workspace, PresenceReporter]:
         """Return an assignment's workspace, which may not be open yet, and report the student as present."""
-        workspace = await self._get(assignment)
-        self._current = assignment
-        self.wake(assignment)
-        return workspace, self._reporters[assignment]
+        workspace = self._workspace_for(row)
+        self._current = row.assignment
+        self.wake(row.assignment)
+        return workspace, self._reporters[row.assignment]
 
     def typed_answer(self, assignment: int) -> AnswerAutosave:
         """Return an assignment's typed answer, which may not be loaded yet."""
@@ -143,7 +144,10 @@ class WorkspaceManager:
             self._loops.popitem()[1][0].cancel()
 
     async def _get(self, assignment: int) -> Workspace:
-        row = await get_assignment(self._session, assignment)
+        return self._workspace_for(await get_assignment(self._session, assignment))
+
+    def _workspace_for(self, row: AssignmentRow) -> Workspace:
+        assignment = row.assignment
         if assignment not in self._workspaces:
             self._workspaces[assignment] = Workspace(self._session, row)
             self._reporters[assignment] = PresenceReporter(

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.autosaves.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.autosaves.latest_values import ReceivedValue, ValueWriter, put_value, read_values
 from lms_desktop.client.autosaves.synced_autosaves import encrypt_value, read_saved
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.records import load_records, save_record
@@ -83,7 +83,10 @@ class PresenceReporter:
                 hands = await _read_hands(session, workspace.row, student)
                 self.hand = hands[student][0] if hands else 0
             if self._last is None:
-                earlier = (await read_saved(session, workspace.row, LessonPresence, student)).values
+                saved = await read_saved(session, workspace.row, LessonPresence, student)
+                earlier = saved.values
+                if not saved.unreadable:
+                    self._note_earlier(LessonPresence.TYPE, [received for received, _presence in earlier])
                 machine = (await session.link.hello()).machine or 0
                 self._last = replace(earlier[0][1] if earlier else LessonPresence(), machine=machine)
             last = self._last
@@ -108,14 +111,18 @@ class PresenceReporter:
             await self._put(RaisedHand(request), _HAND_TTL_S)
             self.hand = request
 
+    def _note_earlier(self, topic: str, earlier: Collection[ReceivedValue]) -> None:
+        """Make the next value replace the student's earlier ones, even if their clock was ahead."""
+        self._min_takeovers[topic] = max((each.value.takeover + 1 for each in earlier), default=0)
+
     async def _put(self, content: ItemPlaintext, ttl_s: int) -> None:
         session = self._session
         row = self._workspace.row
-        if content.TYPE not in self._min_takeovers:  # The last report may come from a clock that was ahead.
+        if content.TYPE not in self._min_takeovers:
             earlier = await read_values(
                 session, content.TYPE, row.assignment, author=session.person.number, thorough=False
             )
-            self._min_takeovers[content.TYPE] = max((each.value.takeover + 1 for each in earlier), default=0)
+            self._note_earlier(content.TYPE, earlier)
         self._counter += 1
         writer = ValueWriter(
             session=session,

@@ -54,7 +54,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
-from lms_desktop.school.years import CURRENT_COURSES
+from lms_desktop.school.years import CURRENT_COURSES, CourseScope
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.wire import Record, encode
 
@@ -585,6 +585,13 @@ def list_assignments(db: Database, course: int) -> list[AssignmentRow]:
     """Return a course's assignments, sorted by due date."""
     where = "WHERE a.course = ? ORDER BY r.due, a.position"
     return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + where, (course,)))
+
+
+@query(remote=Remote("student", rows=Scope.COURSE | Scope.ASSIGNMENT))
+def list_student_assignments(db: Database, student: int, scope: CourseScope) -> list[AssignmentRow]:
+    """Return the assignments of the courses that a student takes or took, sorted by due date."""
+    where = f"WHERE a.course IN {scope.enrolments_sql(student)} ORDER BY r.due, a.position"
+    return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + where))
 
 
 @query(remote=Remote(rows=Scope.COURSE | Scope.ASSIGNMENT))

@@ -35,7 +35,7 @@ from lms_desktop.school.encrypted_items import (
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -56,6 +56,7 @@ from lms_desktop.school.schema import (
     Database,
     Erasable,
     Number,
+    Numbers,
     Title,
     Trait,
     encode_compact,
@@ -779,18 +780,25 @@ def get_thread(db: Database, number: int) -> list[ThreadRow]:
     return fetch_rows(ThreadRow, db.execute(f"{_THREADS} WHERE q.question = ?", (number,)))
 
 
+@query
+def list_last_student_posts(db: Database, questions: Numbers) -> list[PostRow]:
+    """Return the student's newest post in each of these threads that has one."""
+    newest = "SELECT max(n.position) FROM school_posts n WHERE n.question = o.question AND NOT n.staff"
+    return _select_posts(db, f"o.question IN {id_list_sql(questions)} AND o.position = ({newest})")
+
+
+def _select_posts(db: Database, where: str, *arguments: int) -> list[PostRow]:
+    sql = f"""
+        SELECT o.*, {ITEM_COLUMNS}, ei.course, ei.assignment, p.name
+        FROM school_posts o {join_item("o.post")} JOIN school_people p ON p.person = o.author
+        WHERE {where} ORDER BY o.position"""
+    return fetch_rows(PostRow, db.execute(sql, arguments))
+
+
 @query(remote=Remote(rows=Scope.ANY_COURSE, where=_is_own_thread))
 def list_posts(db: Database, question: int) -> list[PostRow]:
     """Return the posts that follow a thread's opening question, oldest first."""
-    return fetch_rows(
-        PostRow,
-        db.execute(
-            f"SELECT o.*, {ITEM_COLUMNS}, ei.course, ei.assignment, p.name "
-            f"FROM school_posts o {join_item('o.post')} "
-            "JOIN school_people p ON p.person = o.author WHERE o.question = ? ORDER BY o.position",
-            (question,),
-        ),
-    )
+    return _select_posts(db, "o.question = ?", question)
 
 
 _FOR_PERSON = """(

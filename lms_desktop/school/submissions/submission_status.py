@@ -663,6 +663,7 @@ class GradingSummaryRow(Row):
     is_practice: bool = False
     expects_work: bool = True
     is_on_paper: bool = False
+    is_quiz: bool = False
 
     @property
     def kind(self) -> WorkKind:
@@ -810,7 +811,7 @@ def list_course_progress(
 
 _TAUGHT_ASSIGNMENTS = f"""
 SELECT k.course, c.title AS course_title, a.assignment, r.title, r.due, {_PRACTICE} AS is_practice,
-    {EXPECTS_WORK_SQL} AS expects_work, {HAS_SCRIPTS_SQL} AS is_on_paper
+    {EXPECTS_WORK_SQL} AS expects_work, {HAS_SCRIPTS_SQL} AS is_on_paper, a.quiz NOT NULL AS is_quiz
 FROM school_courses k
 JOIN school_revisions c ON c.revision = k.revision
 JOIN school_staff f ON f.course = k.course AND f.person = ?

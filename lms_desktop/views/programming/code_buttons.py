@@ -46,14 +46,12 @@ class CodeButtons(QWidget):
         """Offer Run if any of these files is a Python program."""
         self._run_button.setVisible(any(map(is_program, names)))
 
-    def refresh(self) -> None:
+    def refresh(self, course: int) -> None:
         """Load the tests in the background, and offer Run tests if there are any."""
-        self._page.tasks.start(self._load(), key="tests")
+        self._page.tasks.start(self._load(course), key="tests")
 
-    async def _load(self) -> None:
-        session = self._page.session
-        course = (await get_assignment(session, self._assignment)).course
-        self._suite = await load_suite(session, course=course, assignment=self._assignment)
+    async def _load(self, course: int) -> None:
+        self._suite = await load_suite(self._page.session, course=course, assignment=self._assignment)
         self._test_button.setVisible(self.has_tests)
         self.loaded.emit()
 

@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QSizePolicy, QWidget
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.plan import load_published_plan
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import ElidedLabel, RowButton, clear_layout, hbox, shortcut, vbox
@@ -25,13 +26,15 @@ class PlanSteps(QWidget):
         self.setLayout(self._box)
         self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Fixed)
 
-    async def load(self, course: int, record: int) -> None:
-        """Show the links for a published material or assignment."""
+    async def load(self, course: int, record: int, accommodations: Accommodations | None = None) -> None:
+        """Show the links for a published material or assignment. See `load_published_plan`."""
         session = self._context.session
         row = await get_course(session, course)
         state = self._context.plan_views.get(course)
         is_student_view = state is not None and state.is_student_view
-        plan = await load_published_plan(session, row.as_visitor() if is_student_view else row)
+        plan = await load_published_plan(
+            session, row.as_visitor() if is_student_view else row, accommodations
+        )
         item = next((item for item in plan.items if item.record == record), None)
         section = plan.find(item.section) if item else None
         title = plan.course.content.title

@@ -690,15 +690,17 @@ class Shell(QWidget):
     async def _load_status(self) -> None:
         await self.session.checkpoints.check()
         await self.session.sign_checkpoint()
-        self._replica_count = await min_replica_count(self.session)
-        self.show_node_status(await self.session.status())
+        outbox = await self.session.outbox()
+        status = await self.session.status()
+        self.show_node_status(status)
+        self._replica_count = await min_replica_count(self.session, outbox, status)
         if self.session.person.role is Role.STUDENT:
             self._unsubmitted = await unsubmitted.assignment_titles(self.session)
         if self._edited_count:  # they may have been submitted
             self.tasks.start(self._load_edited(), key="edited")
         items = await list_pending_items(self.session)
         accepted = sum(item.accepted for item in items)
-        rejected = len(await submit.list_rejected_submissions(self.session))
+        rejected = len(await submit.list_rejected_submissions(self.session, outbox))
         rejected += sum(notice.is_for_submission for notice in await load_author_notices(self.session))
         self._show_status(len(items) - accepted, rejected, accepted)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 
 from PySide6.QtCore import QObject
@@ -47,16 +48,17 @@ def _describe_unreadable(report: AttentionReport) -> str:
 class AttentionSection(QObject):
     """Updates the "Needs attention" card in a separate task, so that it never delays the dashboard."""
 
-    def __init__(self, page: Page) -> None:
+    def __init__(self, page: Page, on_change: Callable[[], None]) -> None:
         super().__init__(page)
         self._page = page
+        self._on_change = on_change
         self._tracker = page.context.attention
         self._reload_timer = ReloadTimer(page, page.tasks, "attention", self._start, RELOAD_DELAY_MS)
         self._expiry_timer = DeadlineTimer(page, self.schedule)
         self.report = self._tracker.report
 
     def schedule(self) -> None:
-        """Update the report soon. If it has changed, the page is refreshed."""
+        """Update the report soon. If it has changed, `on_change` is called."""
         self._reload_timer.schedule()
 
     def stop(self) -> None:
@@ -73,7 +75,7 @@ class AttentionSection(QObject):
             self._expiry_timer.set_deadline(expires_at)
         if report != self.report:
             self.report = report
-            self._page.refresh()
+            self._on_change()
 
     def build_cards(self) -> list[QWidget]:
         """Return the card, or none before the first report or for someone who teaches nobody."""

@@ -243,7 +243,7 @@ class AssignmentPage(Page):
         if details.row.content.files is not None:
             self._text.set_attachments(get_stored_files(self.session, details.row.content))
         if self._details is None:
-            await self._steps.load(details.row.course, self._assignment)
+            await self._steps.load(details.row.course, self._assignment, details.accommodations)
         cards = await load_rubric_cards(self, details)
         script = await load_script_card(self.context, details.row)
         self.show_assignment(details)
@@ -262,7 +262,7 @@ class AssignmentPage(Page):
             await self._load_discussion()
         elif self.session.person.role is Role.STUDENT:
             self._partners.show_partners(await load_own_partners(self.session, details))
-            await self.workspace_panel.load(details)
+            self.workspace_panel.show_assignment(details)
         self.refresh_after(details.deadline.status.availability.transitions)
 
     async def _load_discussion(self) -> None:
@@ -342,16 +342,16 @@ class AssignmentPage(Page):
                 )
             )
         self.submit_panel.show_assignment(details)
-        self._show_marked_work(details.graded_version)
+        self._show_marked_work(details.graded_version, details.grade)
 
-    def _show_marked_work(self, version: SubmissionRow | None) -> None:
-        if version is not None:
+    def _show_marked_work(self, version: SubmissionRow | None, grade: ReleasedGrade | None) -> None:
+        if version is not None and grade is not None:
             if self.marked_work is None:  # Created on demand, because a viewer starts a subprocess.
                 self.marked_work = MarkedWorkCard(self)
                 self._task.insertWidget(0, self.marked_work)
                 self._task.removeWidget(self._rubric)  # The viewer would push its scores out of sight.
                 self._work.insertWidget(self._work.indexOf(self._grade) + 1, self._rubric)
-            self.marked_work.show_version(version)
+            self.marked_work.show_version(version, grade.annotations)
         if self.marked_work is not None:
             self.marked_work.setVisible(version is not None)
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -10,21 +11,24 @@ from PySide6.QtCore import QSignalBlocker
 from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.courses.years import load_own_periods
-from lms_desktop.client.gradebook.own_totals import load_own_totals
-from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.gradebook.own_totals import calculate_own_totals
+from lms_desktop.client.grading.grade_revisions import decrypt_own_history
 from lms_desktop.client.grading.student import own_grades as api
 from lms_desktop.client.grading.student.own_grades import format_score, status_badge
 from lms_desktop.client.report_cards.own_cards import OwnCard, load_own_cards
-from lms_desktop.client.submissions.labels import assignment_badge
+from lms_desktop.client.submissions.due_dates import StudentDeadline
+from lms_desktop.client.submissions.labels import deadline_badge
 from lms_desktop.client.submissions.my_submissions import (
     SubmissionEntry,
     SubmissionHistory,
     export_history_csv,
     load_submission_history,
 )
+from lms_desktop.client.submissions.own_work import OwnWork, load_own_work
 from lms_desktop.client.submissions.student_assignment import (
-    AssignmentDetails,
-    load_assignment_details,
+    ReleasedGrade,
+    load_released_grade,
     mark_grade_seen,
 )
 from lms_desktop.i18n import _, ngettext
@@ -78,6 +82,7 @@ class MyWorkPage(Page):
         self._outbox_banner = Banner("", "warning")
         self._entries: Sequence[api.StudentGradeEntry] = ()
         self._submissions: Sequence[SubmissionEntry] = ()
+        self._submission_times: Mapping[int, int] = {}
         self._versions = VersionPanel(self, self._files)
         self._periods: dict[CourseScope, str] = {}
         self._scope = CURRENT_COURSES
@@ -161,11 +166,17 @@ class MyWorkPage(Page):
     async def load(self) -> None:
         """Load the student's grades, submissions and totals of the chosen period, and all their cards."""
         self._show_periods(await load_own_periods(self.session))
-        self._show_history(await load_submission_history(self.session, self._scope))
-        self.show_grades(await api.load_own_grades(self.session, self._scope))
-        self._rewrap_banner.refresh(self._scope)
-        self.tasks.start(self._load_totals(), key="totals")
+        work = await load_own_work(self.session, self._scope)
+        history = await load_submission_history(self.session, work.scope, work.accommodations)
+        entries = await api.open_own_grades(self.session, work)
+        self._submission_times = work.submission_times
+        self._show_history(history)
+        self.show_grades(entries)
+        self._rewrap_banner.refresh(work.scope)
+        # The totals have their own task, so that the list still opens if they cannot be calculated.
+        totals = self.tasks.start(self._load_totals(work), key="totals")
         self._show_cards(await load_own_cards(self.session))
+        await asyncio.wait([totals])  # They resize the list, which is then laid out and painted only once.
 
     def _show_periods(self, periods: dict[CourseScope, str]) -> None:
         if periods == self._periods:
@@ -224,7 +235,7 @@ class MyWorkPage(Page):
             if entries:
                 self._cards.addWidget(menu_button("grades.cards", _("&Report cards"), entries))
 
-    async def _load_totals(self) -> None:
+    async def _load_totals(self, work: OwnWork) -> None:
         rows = [
             list_row(
                 f"grades.total.{number}",
@@ -234,7 +245,7 @@ class MyWorkPage(Page):
                 accessible_name=", ".join(filter(None, (own.title, own.total, own.terms))),
                 on_click=partial(self.context.navigate, Route("course_grades", own.course.course, own.title)),
             )
-            for number, own in enumerate(await load_own_totals(self.session, self._scope))
+            for number, own in enumerate(await calculate_own_totals(self.session, work))
         ]
         clear_layout(self._totals.body)
         self._totals.setVisible(bool(rows))
@@ -277,23 +288,23 @@ class MyWorkPage(Page):
         self.context.navigate(Route("assignment", item.assignment, item.course_title))
 
     async def _load_detail(self, item: api.StudentGradeEntry) -> None:
-        details = await load_assignment_details(self.session, assignment=item.assignment)
-        history: tuple[HistoryEntry, ...] = ()
-        if details.grade is not None:
-            history = await load_grade_history(
-                self.session, assignment=item.assignment, student=self.session.person.number
-            )
-        self.show_detail(details, history)
-        if details.deadline.status.has_unread_grade:
+        submissions = [entry for entry in self._submissions if entry.row.assignment == item.assignment]
+        versions = [entry.row for entry in submissions]
+        grade = await load_released_grade(self.session, item, versions, self._submission_times)
+        self._show_detail(item, grade, submissions)
+        if item.has_unread_grade:
             await mark_grade_seen(self.session, assignment=item.assignment)
 
-    def show_detail(self, details: AssignmentDetails, history: tuple[HistoryEntry, ...]) -> None:
+    def _show_detail(
+        self,
+        status: api.StudentGradeEntry,
+        grade: ReleasedGrade | None,
+        submissions: Sequence[SubmissionEntry],
+    ) -> None:
         """Show one assignment's grade, feedback, history and submissions."""
+        history = decrypt_own_history(self.session, grade.revisions if grade else (), status.scale)
         clear_layout(self._detail)
-        status = details.deadline.status
-        self._versions.show_versions(
-            [entry for entry in self._submissions if entry.row.assignment == status.assignment]
-        )
+        self._versions.show_versions(submissions)
         open_button = button(
             _(status.kind.wording.open_action),
             "grades.open",
@@ -303,20 +314,21 @@ class MyWorkPage(Page):
             ),
         )
         self._detail.addLayout(hbox(open_button, None))
-        self._detail.addWidget(label(details.row.content.title, "section", wrap=True))
-        if details.grade is not None:
-            self._detail.addWidget(grade_card(details.grade, self.context, self._files))
-            if details.grade.content.rubric is not None:
-                self._detail.addWidget(rubric_card(details.grade.content.rubric))
+        self._detail.addWidget(label(status.title, "section", wrap=True))
+        if grade is not None:
+            self._detail.addWidget(grade_card(grade, self.context, self._files))
+            if grade.content.rubric is not None:
+                self._detail.addWidget(rubric_card(grade.content.rubric))
         else:
-            self._detail.addWidget(_ungraded_card(details))
+            # The card does not mention the original due date of an extension.
+            deadline = StudentDeadline(status, status.due, now_ms(), self.context.zone)
+            self._detail.addWidget(_ungraded_card(deadline))
         if len(history) > 1:
             self._detail.addWidget(history_card(history, self.context.zone))
 
 
-def _ungraded_card(details: AssignmentDetails) -> Card:
+def _ungraded_card(deadline: StudentDeadline) -> Card:
     """Build a card that says where work without a released grade stands."""
-    deadline = details.deadline
     if deadline.held_text():
         text = deadline.held_text()
     elif deadline.status.is_practice:
@@ -331,5 +343,5 @@ def _ungraded_card(details: AssignmentDetails) -> Card:
         text = _("Due {due_text}.").format(due_text=deadline.due_text)
     else:
         text = _("No due date")
-    status, _tone = assignment_badge(details)
+    status, _tone = deadline_badge(deadline)
     return Card(label(status, "strong", wrap=True), label(text, "muted", wrap=True), gap=4)

@@ -1,7 +1,9 @@
 """The card in which a student reads their graded work, with its annotations."""
 
+from collections.abc import Sequence
+
+from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.errors import UserFacingError
 from lms_desktop.file_types import FileType, file_type
@@ -44,19 +46,16 @@ class MarkedWorkCard(Card):
         )
         add_to_layout(self.body, (label(_("Your work"), "section"), self._chooser, self.annotated))
 
-    def show_version(self, version: SubmissionRow) -> None:
-        """Show a submission. If it is already shown, reload only its annotations."""
-        self._page.tasks.start(self._load(version), key="marked", on_error=self._show_error)
+    def show_version(self, version: SubmissionRow, released: Sequence[Annotation]) -> None:
+        """Show a submission with its own annotations from `released`. Files that are already shown stay."""
+        self._page.tasks.start(self._load(version, released), key="marked", on_error=self._show_error)
 
-    async def _load(self, version: SubmissionRow) -> None:
+    async def _load(self, version: SubmissionRow, released: Sequence[Annotation]) -> None:
         session = self._page.session
         is_new = version.submission != self._shown_submission
         if is_new:
             self._forget_version()
             self.file.close_file(_("Loading ..."))
-        released = await load_released_annotations(
-            session, course=version.course, assignment=version.assignment
-        )
         annotations = [annotation for annotation in released if annotation.submission == version.submission]
         self.annotated.set_annotations(annotations)
         self.annotated.list.setVisible(bool(annotations))

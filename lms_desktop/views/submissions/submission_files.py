@@ -46,7 +46,7 @@ class SubmissionFilesPage(FilesPage):
         self.note.setText(_("Your note: {note}").format(note=work.note))
         self.note.setVisible(bool(work.note))
         self._code.set_file_names([file.name for file in work.files])
-        self._code.refresh()
+        self._code.refresh(self._version.course)
         return work
 
     async def load(self) -> None:

@@ -106,15 +106,15 @@ async def list_pending_items(session: Session) -> tuple[PendingItem, ...]:
     return (*interrupted, *items)
 
 
-async def min_replica_count(session: Session) -> int:
+async def min_replica_count(session: Session, outbox: Sequence[OutboxItem], status: NodeStatus) -> int:
     """Return the lowest replica count among writes that the cluster is too small to make durable.
 
     Former storage nodes do not count. Returns 0 if the user has no such writes.
     """
-    items = [item for item in await session.outbox() if item.finished and item.state is ItemState.ACCEPTED]
+    items = [item for item in outbox if item.finished and item.state is ItemState.ACCEPTED]
     if not items:
         return 0
-    own_copy = 0 if (await session.status()).guest else 1  # a guest computer is wiped at each boot
+    own_copy = 0 if status.guest else 1  # a guest computer is wiped at each boot
     storage_nodes = {
         row.machine for row in await session.query(list_machines) if row.active and row.storage_node
     }
@@ -308,7 +308,7 @@ class SyncStatusDialog(Dialog):
         local = await _local_work_text(self._session)
         self._local_work_banner.set_message(local, "warning")
         status = await self._session.status()
-        copies = await min_replica_count(self._session)
+        copies = await min_replica_count(self._session, await self._session.outbox(), status)
         self._empty.title.setText(stored_text(copies) if copies else _("All work synced"))
         self._offline_banner.set_message(status.offline_message, "warning")
         self._rejected_banner.set_message(rejected, "danger")

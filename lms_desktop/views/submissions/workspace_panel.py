@@ -14,7 +14,7 @@ from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
-from lms_desktop.client.submissions.submit import PreparedSubmission, new_selection
+from lms_desktop.client.submissions.submit import PreparedSubmission, empty_selection
 from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
@@ -148,11 +148,11 @@ class WorkspacePanel(QWidget):
         ):
             widget.hide()
 
-    async def load(self, details: AssignmentDetails) -> None:
+    def show_assignment(self, details: AssignmentDetails) -> None:
         """Show the status, and report the student as present."""
-        self.workspace, self._reporter = await self._page.context.workspaces.attend(self._assignment)
+        self.workspace, self._reporter = self._page.context.workspaces.attend(details.row)
         self._can_submit = details.deadline.accepts_submissions
-        self._code.refresh()
+        self._code.refresh(details.row.course)
         if not self._is_loaded or self.workspace.warning:
             self._is_loaded = True
             self._page.tasks.start(self._find_earlier_work(), key="workspace_earlier")
@@ -161,7 +161,7 @@ class WorkspacePanel(QWidget):
 
     async def _load_submitted(self, details: AssignmentDetails) -> None:
         if details.current_version and self._can_submit and not details.pending:
-            self._submitted = await new_selection(self._page.session, assignment=self._assignment)
+            self._submitted = await empty_selection(self._page.session, details.row, details.versions)
         else:
             self._submitted = None
         self.update_status()

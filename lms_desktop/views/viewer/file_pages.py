@@ -160,7 +160,8 @@ class AssignmentFilesPage(FilesPage):
         source = self.file.path
         siblings = self.file.siblings()
         data = await self.file.data()
-        workspace, _reporter = await self.context.workspaces.attend(self.route.key)
+        row = await courses_api.get_assignment(self.session, self.route.key)
+        workspace, _reporter = self.context.workspaces.attend(row)
         if workspace.row.quiz is not None:
             super().open_externally()
             return

@@ -45,7 +45,7 @@ def test_marks_stay_with_their_student_and_version(grader, scenario, open_app, t
 
     details = mia.run(load_assignment_details(student, assignment=room.assignment))
     card = mia.page.marked_work
-    card.show_version(details.current_version)
+    card.show_version(details.current_version, details.grade.annotations)
     mia.settle()
     assert highlighted(card.file.view) == []
 
@@ -53,7 +53,7 @@ def test_marks_stay_with_their_student_and_version(grader, scenario, open_app, t
         raise ClientError("The other computers are off.")
 
     monkeypatch.setattr(marked_work, "open_own_submission", fail)
-    card.show_version(details.graded_version)
+    card.show_version(details.graded_version, details.grade.annotations)
     mia.settle()
     for mark in card.annotated.annotations:
         mia.run(card.annotated.open_file_of(mark))

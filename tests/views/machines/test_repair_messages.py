@@ -25,16 +25,13 @@ from tests.views.runner import Runner
 
 def test_copies_on_former_storage_computers_are_not_counted(run: Runner) -> None:
     session = AsyncMock()
-    session.outbox.return_value = [
-        SimpleNamespace(finished=True, state=ItemState.ACCEPTED, holders=(1, 2, 3))
-    ]
-    session.status.return_value = SimpleNamespace(guest=False)
+    outbox = [SimpleNamespace(finished=True, state=ItemState.ACCEPTED, holders=(1, 2, 3))]
     session.query.return_value = [
         SimpleNamespace(machine=1, active=True, storage_node=True),
         SimpleNamespace(machine=2, active=False, storage_node=True),
         SimpleNamespace(machine=3, active=True, storage_node=False),
     ]
-    assert run(min_replica_count(session)) == 2
+    assert run(min_replica_count(session, outbox, SimpleNamespace(guest=False))) == 2
 
 
 def test_repair_with_a_waiting_kit_says_what_it_needs_and_whose_files_were_lost(

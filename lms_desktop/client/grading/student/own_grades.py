@@ -1,16 +1,14 @@
 """A student's own list of grades."""
 
-import asyncio
-
 from msgspec.structs import asdict
 
 from lms_desktop.client.courses.granted_time import excuse_granted_time
-from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.keys.encryption import GradeContent
 from lms_desktop.client.session import Session
-from lms_desktop.client.statuses import grade_result, load_grade_results
+from lms_desktop.client.statuses import classify_grades, grade_result
+from lms_desktop.client.submissions.own_work import OwnWork, load_own_work
 from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
 from lms_desktop.client.submissions.status_labels import work_badge
 from lms_desktop.client.submissions.student_assignment import (
@@ -18,11 +16,7 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
-from lms_desktop.school.grading.grades import list_student_grades
-from lms_desktop.school.submissions.submission_status import (
-    SubmissionStatusRow,
-    list_student_statuses,
-)
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.work_status import GradeResult, WorkFacts
 from lms_desktop.school.years import ALL_COURSES, CourseScope
 
@@ -46,24 +40,23 @@ class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
 async def load_own_grades(
     session: Session, scope: CourseScope = ALL_COURSES
 ) -> tuple[StudentGradeEntry, ...]:
-    """Return the signed-in student's assignments in `scope`, with their released grades.
+    """Return the signed-in student's assignments in `scope`. See `open_own_grades`."""
+    return await open_own_grades(session, await load_own_work(session, scope))
+
+
+async def open_own_grades(session: Session, work: OwnWork) -> tuple[StudentGradeEntry, ...]:
+    """Return a student's assignments with their released grades.
 
     Raises:
         CannotDecryptError: A grade cannot be decrypted.
     """
-    viewer = session.person.number
-    released, accommodations = await asyncio.gather(
-        session.query(list_student_grades, viewer, scope=scope), load_accommodations(session, scope)
-    )
-    rows = {row.grade: row for row in released}
-    statuses = await session.query(list_student_statuses, viewer, accommodations, scope=scope)
-    statuses = await excuse_granted_time(session, statuses)
-    graded = [(rows[status.released], status) for status in statuses if status.released in rows]
-    counted = await count_own_grades(session, graded)
+    statuses = await excuse_granted_time(session, work.statuses)
+    graded = [(work.grades[status.released], status) for status in statuses if status.released]
+    counted = await count_own_grades(session, graded, work.submission_times)
     grades = {status.assignment: grade for (_row, status), grade in zip(graded, counted, strict=True)}
     # A grade that awaits the student's new keys has an explanation as its feedback, but is not feedback.
-    unscored = [row.grade for row, status in graded if grades[status.assignment].content.points is None]
-    results = await load_grade_results(session, unscored)
+    unscored = [row for row, status in graded if grades[status.assignment].content.points is None]
+    results = await classify_grades(session, unscored)
     entries = []
     for status in statuses:
         content, penalty = grades.get(status.assignment, OwnGrade(GradeContent()))

@@ -20,6 +20,7 @@ from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.false_zeros import list_false_zeros
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.own_gradebooks import load_own_gradebooks
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.terms import period_results
 from lms_desktop.client.grading.student.own_grades import load_own_grades
@@ -27,9 +28,11 @@ from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
 from lms_desktop.client.statuses import load_to_do
+from lms_desktop.client.submissions.own_work import load_own_work
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.submissions.work_status import WorkState, WorkStatus
+from lms_desktop.school.years import ALL_COURSES
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.gradebook.model.oracle import NO_TERM, Course, Status, View
 from tests.support.files.pdf_text import page_text
@@ -85,6 +88,14 @@ async def check_student(student: Session, course: int, predicted: View) -> None:
     expect("student's view", _view(book, book.lines[0]), predicted)
 
 
+async def check_own_gradebook(student: Session, course: int) -> None:
+    """Check that My work, which loads all courses together, agrees with the course's own gradebook."""
+    book = await load_gradebook(student, course=course, former=True)
+    books = await load_own_gradebooks(student, await load_own_work(student, ALL_COURSES))
+    (own,) = (each for each in books if each.course.course == course)
+    expect("My work's totals", _view(own, own.lines[0]), _view(book, book.lines[0]))
+
+
 def _status(status: WorkStatus) -> Status:
     delivery = status.delivery.name.lower().replace("_", " ")
     return Status(delivery, status.is_required, status.held is not None, status.is_counted)
@@ -119,6 +130,7 @@ async def check_statuses(student: Session, book: Gradebook, line: GradebookLine,
 
 async def check_own_records(student: Session, book: Gradebook, line: GradebookLine, predicted: View) -> None:
     """Check the student's list of grades against the checked gradebook, and their history of changes."""
+    await check_own_gradebook(student, book.course.course)
     entries = {entry.assignment: entry for entry in await load_own_grades(student)}
     own = {number: entry.content.points for number, entry in entries.items()}
     for item, cell in zip(book.items, line.cells, strict=False):
