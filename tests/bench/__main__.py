@@ -38,6 +38,7 @@ MODULES = {
     "links": "cluster.links",
     "llm": "tutor.llm",
     "llm_memory": "tutor.llm_memory",
+    "pages": "classroom.pages",
     "paper": "paper.paper",
     "relevance": "tutor.relevance",
     "rush": "cluster.rush",
