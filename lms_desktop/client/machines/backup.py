@@ -19,6 +19,7 @@ from lms_desktop.protocol.local import (
     StartBackup,
     VerifyBackup,
 )
+from lms_desktop.school.people.recovery_kit import get_kit_extension
 
 LIST_TIMEOUT_S: Final = 60.0
 """The timeout for listing backups. It is long because a network share may have to wake up."""
@@ -43,6 +44,17 @@ def format_backup_warning(state: BackupState) -> str:
         "computer.",
         days,
     ).format(n=days, machine=state.last.machine)
+
+
+async def load_kit_warning(session: Session, state: BackupState) -> str:
+    """Return a warning if the latest backup predates a step in replacing the kit, and otherwise ""."""
+    if state.last is None:
+        return ""
+    (extension,) = await session.query(get_kit_extension)
+    # A wrong clock can date the step in the future, and no backup would then end the warning.
+    if not state.last.created_ms < extension.timestamp <= time.time_ns() // 1_000_000:
+        return ""
+    return _("The recovery kit has changed, and the latest backup may need the old kit. Make a new backup.")
 
 
 def format_missing_files(contents: BackupContents) -> str:

@@ -12,7 +12,7 @@ from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.key_sharing.rewrap import list_pending_rewraps
-from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
+from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state, load_kit_warning
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.people.access import needs_restore_notice
@@ -212,6 +212,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     is_only_staff = is_run_by_one_person(people)
     # A small school is backed up by hand, unless it has a nightly backup that can fail or fall behind.
     expects_backups = (len(cluster.members) > 1 and not is_only_staff) or backup.folder or backup.failed_ms
+    backup_warning = format_backup_warning(backup) if expects_backups else ""
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
@@ -219,7 +220,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         machines_online=sum(row.online for row in cluster.members),
         storage_nodes=sum(row.storage_node for row in cluster.members),
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
-        backup_warning=format_backup_warning(backup) if expects_backups else "",
+        backup_warning=backup_warning or await load_kit_warning(session, backup),
         last_backup_ms=backup.last.created_ms if backup.last else None,
         was_ever_restored=await had_disaster_recovery(session),
         is_only_staff=is_only_staff,

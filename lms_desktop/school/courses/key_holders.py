@@ -20,7 +20,13 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.encrypted_items import is_provisional_key, provisional_key_sql
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
-from lms_desktop.school.people.recovery_kit import FIRST_KIT, current_kit, get_course_kit, trusts_kit
+from lms_desktop.school.people.recovery_kit import (
+    FIRST_KIT,
+    current_kit,
+    get_course_kit,
+    record_kit_extension,
+    trusts_kit,
+)
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import CommandContext, RuleResult, require, require_no_row, rule
 from lms_desktop.school.schema import Database, length_range
@@ -265,7 +271,10 @@ def _apply_course_confirm_kit(db: Database, command: CourseConfirmKit, ctx: Comm
     # An administrator could otherwise forge a key, confirm her own kit, and declare the forgery repaired.
     sql = "SELECT 1 FROM school_unvouched_courses WHERE course = ?"
     require_no_row(db, Outcome.UNVOUCHED_KEY, sql, (command.course,))
-    return change_course_keys(db, command, ctx, current_kit(db).generation)
+    kit = current_kit(db).generation
+    result = change_course_keys(db, command, ctx, kit)
+    record_kit_extension(db, kit, ctx)
+    return result
 
 
 def _require_same_holders(db: Database, command: CourseSetStaff, ctx: CommandContext) -> None:

@@ -179,6 +179,12 @@ class PrintedKitRow(Row):
         return kit_id(self.encryption)
 
 
+class KitExtensionRow(Row):
+    """When a new kit last gained access to something, in Unix ms, or 0 if the school has had only one."""
+
+    timestamp: int
+
+
 class KitEventRow(Row):
     """An accepted command of this module. ``name`` is that of its author, or of the appointed person."""
 
@@ -196,6 +202,7 @@ CREATE TABLE IF NOT EXISTS school_kits (
     status INTEGER NOT NULL,
     author INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
+    extended_at INTEGER NOT NULL DEFAULT 0, -- see `get_kit_extension`
     no_probation_until INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX IF NOT EXISTS school_kits_status ON school_kits (status);
@@ -247,6 +254,18 @@ def backup_kits(db: Database) -> tuple[bytes, ...]:
     """Return the public keys for which backups are encrypted: the current kit's, then any pending kit's."""
     kits = _select_kits(db, "k.status IN (?, ?)", KitStatus.CURRENT, KitStatus.PENDING)
     return tuple(kit.encryption for kit in kits)
+
+
+def record_kit_extension(db: Database, generation: int, ctx: CommandContext) -> None:
+    """Note that a kit was printed, took effect or was given a course's keys."""
+    db.execute("UPDATE school_kits SET extended_at = ? WHERE generation = ?", (ctx.timestamp, generation))
+
+
+@query
+def get_kit_extension(db: Database) -> list[KitExtensionRow]:
+    """Return one row with the time before which the newest kit does not fully restore a backup."""
+    sql = "SELECT max(extended_at) AS timestamp FROM school_kits WHERE status IN (?, ?)"
+    return fetch_rows(KitExtensionRow, db.execute(sql, (KitStatus.CURRENT, KitStatus.PENDING)))
 
 
 _HAS_TAKEN_EFFECT = f"k.status IN ({KitStatus.CURRENT:d}, {KitStatus.REPLACED:d})"
@@ -443,8 +462,9 @@ def _apply_kit_replace(db: Database, command: KitReplace, ctx: CommandContext) -
     )
     is_immediate = command.old_proof is not None and is_established(db, ctx.author)
     if is_immediate:
-        _take_effect(db, generation)
+        _take_effect(db, generation, ctx)
     else:
+        record_kit_extension(db, generation, ctx)
         _set_registered(db, generation, is_registered=False)
         start_wait(db, WaitKind.KIT, generation, ctx)
     _add_event(db, command, ctx.author, ctx)
@@ -455,11 +475,12 @@ def _set_status(db: Database, generation: int, status: KitStatus) -> None:
     db.execute("UPDATE school_kits SET status = ? WHERE generation = ?", (status, generation))
 
 
-def _take_effect(db: Database, generation: int) -> None:
+def _take_effect(db: Database, generation: int, ctx: CommandContext) -> None:
     _set_registered(db, registered_kit(db), is_registered=False)
     _set_status(db, current_kit(db).generation, KitStatus.REPLACED)
     _set_status(db, generation, KitStatus.CURRENT)
     _set_registered(db, generation, is_registered=True)
+    record_kit_extension(db, generation, ctx)
 
 
 def _may_cancel(db: Database, wait: WaitRow, person: int) -> bool:
@@ -468,7 +489,7 @@ def _may_cancel(db: Database, wait: WaitRow, person: int) -> bool:
 
 register_wait_kind(
     WaitKind.KIT,
-    on_end=lambda db, wait, _ctx: _take_effect(db, wait.subject),
+    on_end=lambda db, wait, ctx: _take_effect(db, wait.subject, ctx),
     on_cancel=lambda db, wait: _set_status(db, wait.subject, KitStatus.CANCELLED),
     may_cancel=_may_cancel,
 )

@@ -65,6 +65,7 @@ class BackupPage(Page):
         super().__init__(context)
         self._state: BackupState | None = None
         self._warning = Banner("", "warning")
+        self._kit_warning = Banner("", "warning")
         self._unsaved = Banner("", "accent")
         self._new_drive = button(
             _("Use this drive"), "backup.new_drive", on_click=lambda: self._start(accept_new_drive=True)
@@ -224,6 +225,7 @@ class BackupPage(Page):
             self._failure,
             self._unreachable,
             self._warning,
+            self._kit_warning,
             self._incomplete,
             self._verify_result,
             self._unsaved,
@@ -235,7 +237,9 @@ class BackupPage(Page):
         self._timer.start()
 
     async def load(self) -> None:
-        self.show_state(await api.get_backup_state(self.session))
+        state = await api.get_backup_state(self.session)
+        self.show_state(state)
+        self._kit_warning.set_message(await api.load_kit_warning(self.session, state), "warning")
 
     def on_leave(self) -> None:
         self._timer.stop()

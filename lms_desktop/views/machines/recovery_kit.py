@@ -19,6 +19,7 @@ from lms_desktop.client.people.recovery_kit import (
     suspend_kit,
 )
 from lms_desktop.i18n import _, format_formal_date
+from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.courses.key_holders import list_courses_awaiting_kit
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.people.people import list_people
@@ -66,10 +67,12 @@ async def open_kit_dialog(parent: QWidget, context: PageContext) -> None:
     session = context.session
     (registration,) = await session.query(get_kit)
     names = {row.person: row.name for row in await session.query(list_people)}
+    years = {row.course: row.year_name for row in await session.query(list_courses, session.person.number)}
     waiting = []
     for course in await session.query(list_courses_awaiting_kit):
         holders = ", ".join(names[person] for person in course.holders)
-        waiting.append(f"{course.title}  ·  {holders or _('Hand it over with the old kit first')}")
+        parts = (course.title, years.get(course.course), holders or _("Hand it over with the old kit first"))
+        waiting.append("  ·  ".join(filter(None, parts)))
     kits = await session.query(list_kits)
     KitsDialog(parent, context, kits, waiting, is_registered=registration.principal is not None).open()
 
@@ -88,11 +91,14 @@ class KitsDialog(Dialog):
     ) -> None:
         super().__init__(parent, "kits", _("Recovery kit"), _("&Close"), context.messages, width=680)
         self.cancel_button.hide()
+        in_effect = _("In effect. It restores backups made since it was printed.")
+        if any(kit.status is KitStatus.REPLACED for kit in kits):
+            in_effect += " " + _("Any made while it was waiting also need an administrator's passphrase.")
         uses = {
             KitStatus.PENDING: _(
                 "Waiting. With an administrator's passphrase, it restores backups made since it was printed."
             ),
-            KitStatus.CURRENT: _("In effect. It restores backups made since it was printed.")
+            KitStatus.CURRENT: in_effect
             if is_registered
             else _("Suspended. To restore a new backup, it also needs an administrator's passphrase."),
             KitStatus.REPLACED: _("Replaced. Keep it for older backups, and while any course waits."),

@@ -16,6 +16,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.key_sharing import hand_over
 from lms_desktop.client.keys.encryption import Recipient, create_key_generation
 from lms_desktop.client.machines import machines
+from lms_desktop.client.overview.dashboard import load_administrator_overview
 from lms_desktop.client.people.old_key_grants import close_grants, list_old_key_reviews
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.people.recovery_kit import prepare_appointment, prepare_new_kit, replace_kit
@@ -34,6 +35,7 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.rollover.next_year import start
 from tests.support.async_tests import async_test
 from tests.support.grades.rollover import reach_last_day
+from tests.support.machines.drives import stick as stick
 from tests.support.paper.returned_scripts import release_grade
 from tests.support.people.accounts import change_passphrase, sign_in_again
 from tests.support.people.kits import confirm_kit, print_kit
@@ -106,6 +108,24 @@ async def test_a_lone_teacher_restores_last_years_grades_with_a_new_kit(
         await create_course(ines, Course("Club", "", ""))
         await hand_over.hand_over(ines, successors={last_year: ines.person.number}, recovery_key=key)
         assert await read_grades(ines, last_year) == grades
+
+
+@async_test
+async def test_each_step_of_replacing_the_kit_asks_for_a_backup(classroom: Classroom, stick: Path) -> None:
+    ines = classroom.admin
+
+    async def back_up_after_warning() -> None:
+        assert "may need the old kit" in (await load_administrator_overview(ines)).backup_warning
+        await back_up(ines, stick)
+        assert not (await load_administrator_overview(ines)).backup_warning
+
+    await back_up(ines, stick)
+    await print_kit(ines)
+    await back_up_after_warning()
+    await pass_wait(ines)
+    await back_up_after_warning()
+    await confirm_kit(classroom.instructor)
+    await back_up_after_warning()
 
 
 @async_test

@@ -1,10 +1,15 @@
 """Printing a new recovery kit, and reviewing an old passphrase, in real windows."""
 
+from pathlib import Path
+
 from lms_desktop.client.people.recovery_kit import check_current_key
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.key_holders import list_courses_awaiting_kit
 from lms_desktop.school.people.people import list_keys_by_username
+from tests.support.grades.terms import define_terms
+from tests.support.machines.drives import stick as stick
 from tests.support.people.accounts import change_passphrase
+from tests.support.recovery.backups import back_up
 from tests.support.recovery.waits import pass_wait
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor, OpenApp
@@ -18,9 +23,13 @@ def press_with_passphrase(actor: Actor, button: str, passphrase: str) -> None:
     actor.press("reauthenticate.ok", settle=False)
 
 
-def test_a_lost_kit_is_replaced_and_confirmed(school: DemoSchool, open_app: OpenApp, run: Runner) -> None:
+def test_a_lost_kit_is_replaced_and_confirmed(
+    school: DemoSchool, open_app: OpenApp, run: Runner, stick: Path
+) -> None:
     ines = open_app("A").sign_in("ines")
     session = ines.page.session
+    run(define_terms(session))
+    run(back_up(session, stick), timeout_s=60)
     ines.press("nav.backup")
     ines.press("backup.kit", settle=False)
     ines.press("kits.new", settle=False)
@@ -29,6 +38,7 @@ def test_a_lost_kit_is_replaced_and_confirmed(school: DemoSchool, open_app: Open
     key = ines.find("kit.key").text()
     ines.type("kit.typed", key)
     ines.wait_until_closed("new_kit")
+    ines.wait_for_text("may need the old kit")
     omar = open_app("B").sign_in("omar")
     omar.find("header.waiting_changes")
 
@@ -36,6 +46,8 @@ def test_a_lost_kit_is_replaced_and_confirmed(school: DemoSchool, open_app: Open
     run(check_current_key(session.link, key))
     ines.press("backup.kit", settle=False)
     ines.wait_for_text("These courses need an earlier kit")
+    assert "  ·  This year  ·  Omar Haddad" in ines.visible_text(ines.dialog("kits"))
+    assert "made while it was waiting also need" in ines.visible_text(ines.dialog("kits"))
     ines.press("kits.ok")
     press_with_passphrase(omar, "dashboard.confirm_kit", get_demo_person(school, "omar").passphrase)
     omar.wait_for_text("The new recovery kit opens your courses.")
