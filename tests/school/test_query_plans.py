@@ -97,7 +97,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (submission_status.list_gradebook_statuses, ((1, 2), (1, 2), (), False)),
     (grades.list_conflicting_grades, ((1, 2), (1, 2))),
     (grades.list_grade_conflicts, (1,)),
-    (submissions.list_ungraded_submissions, (1, 1, 1)),
+    (submissions.list_taught_submissions, (1, 1, False, 1)),
     (gradebook.list_manual_conflicts, (1,)),
     (grades.list_grades_by_id, ((1, 2),)),
     (grades.get_grade_file, (1,)),

@@ -39,7 +39,7 @@ from lms_desktop.school.schema import ERASED_HASH, derive_record_id
 from lms_desktop.school.submissions.submissions import (
     Submission,
     list_student_submissions,
-    list_ungraded_submissions,
+    list_taught_submissions,
 )
 from lms_desktop.school.years import CURRENT_COURSES
 from lms_desktop.trust.envelope import Envelope
@@ -47,7 +47,10 @@ from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.wire import InvalidDataError, Record, decode
 
 MAX_CHECKED_SUBMISSIONS: Final = 500
-"""How many ungraded submissions are checked for lost files. Each check may ask every storage node."""
+"""How many ungraded submissions, and how many graded ones, are checked for lost files.
+
+Each check may ask every storage node, so graded ones are checked only when the list is opened.
+"""
 _DISCARDED_PREFIX: Final = "discarded-work/"
 
 
@@ -120,7 +123,7 @@ class UnsentWork:
             self._lost_changes(),
             self._held_changes(),
             self._lost_submissions(),
-            self._missing_files(),
+            self._missing_files(with_graded=True),
             self._rejections(),
             self._locked_work(),
             self._damage(),
@@ -128,7 +131,8 @@ class UnsentWork:
 
     async def load_warning(self) -> str:
         """Return a warning, once, about the losses of a restore that have no notice of their own, or ""."""
-        items = await self._collect(self._damage(), self._lost_submissions(), self._missing_files())
+        missing_files = self._missing_files(with_graded=False)
+        items = await self._collect(self._damage(), self._lost_submissions(), missing_files)
         new = [item for item in items if not (item.is_error or item.is_replaced or item.key in self._warned)]
         self._warned.update(item.key for item in new)
         names = dict.fromkeys(item.what for item in new)
@@ -254,8 +258,8 @@ class UnsentWork:
 
         item.open_files = open_files
 
-    async def _missing_files(self) -> AsyncIterator[UnsentItem]:
-        """Yield the submissions that were restored without their files: one's own, or those to grade."""
+    async def _missing_files(self, *, with_graded: bool) -> AsyncIterator[UnsentItem]:
+        """Yield the submissions that were restored without their files: one's own, or one's students'."""
         session = self._session
         epoch = (await session.query(list_epochs))[-1]
         if epoch.epoch == 1:
@@ -273,9 +277,15 @@ class UnsentWork:
                 "This submission is recorded, but its files were lost. Ask the student for a copy, or return "
                 "it for resubmission."
             )
-            rows = await session.query(
-                list_ungraded_submissions, session.person.number, epoch.position, MAX_CHECKED_SUBMISSIONS
-            )
+            rows = []
+            for is_graded in (False, True) if with_graded else (False,):
+                rows += await session.query(
+                    list_taught_submissions,
+                    session.person.number,
+                    epoch.position,
+                    is_graded,
+                    MAX_CHECKED_SUBMISSIONS,
+                )
         for row in rows:
             counts = row.is_current and row.withdrawn is None and row.manifest != ERASED_HASH
             if not counts or row.position > epoch.position:

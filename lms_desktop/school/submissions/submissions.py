@@ -708,18 +708,23 @@ def list_student_submissions(
 
 
 @query
-def list_ungraded_submissions(db: Database, person: int, position: int, limit: int) -> list[SubmissionRow]:
-    """Return the current versions up to log index `position` that `person` has yet to grade, newest first."""
+def list_taught_submissions(
+    db: Database, person: int, position: int, is_graded: bool, limit: int
+) -> list[SubmissionRow]:
+    """Return the graded or ungraded current versions of `person`'s students, newest first.
+
+    Versions after log index `position` are left out.
+    """
     where = f"""s.submission IN (
         SELECT v.submission FROM school_staff f
         CROSS JOIN school_courses o ON o.course = f.course AND NOT o.archived
         CROSS JOIN school_assignments b ON b.course = f.course AND NOT b.archived
         CROSS JOIN school_submissions v ON v.assignment = b.assignment
-        WHERE f.person = ? AND v.position <= ? AND {teaches_student_sql("v.student")} AND NOT EXISTS (
+        WHERE f.person = ? AND v.position <= ? AND {teaches_student_sql("v.student")} AND ? = EXISTS (
             SELECT 1 FROM school_grades g
             WHERE g.assignment = v.assignment AND g.student = v.student AND g.submission = v.submission))
         AND t.submission IS s.submission ORDER BY s.position DESC LIMIT ?"""
-    return _select_submissions(db, (), where, person, position, limit)
+    return _select_submissions(db, (), where, person, position, is_graded, limit)
 
 
 def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:

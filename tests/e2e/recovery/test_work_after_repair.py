@@ -36,7 +36,15 @@ from tests.e2e.lab import read_single_file, submit_file
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.recovery.backups import flip_log_bit, lose_sector, repair_school
-from tests.support.recovery.drills import TWO, Drill, back_up_folder, has_chunk, open_drill, settle
+from tests.support.recovery.drills import (
+    TWO,
+    Drill,
+    back_up_folder,
+    damage_file,
+    has_chunk,
+    open_drill,
+    settle,
+)
 from tests.support.recovery.orphans import MARKED, NOTES, RECOVERED, grading_row, session_at
 from tests.support.templates import Templates
 
@@ -180,6 +188,18 @@ async def restore_week_two(drill: Drill, node: DemoNode) -> None:
     await submission.resend()
     assert not await restore_changes(teacher, changes[1:2])
     assert await drill.lost(node) == {"file 3", "grade 3"}
+
+
+@async_test
+async def test_graded_work_without_its_files_is_listed_without_a_warning(two: Drill) -> None:
+    damage_file(two.nodes["B"], two.weeks[2])
+    (node,) = await two.turn_on("B")
+    await repair_school(node.link, two.kit, two.sticks[0], lost="A")
+    await settle(node)
+    teacher = await session_at(two.school, node)
+    (item,) = await list_unsent(teacher)
+    assert (item.who, item.what, item.status) == ("Mia Larsen", "Week 3", "Files missing")
+    assert await UnsentWork(teacher).load_warning() == ""
 
 
 @async_test
