@@ -762,7 +762,7 @@ async def _administrator_items(session: Session) -> list[InboxItem]:
     items = []
     cluster = await load_overview(session, include_tutors=False)
     if cluster.status.alarm_text:
-        subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")
+        subtitle = _("Update needed") if cluster.status.is_outdated else _("This computer")
         items.append(
             InboxItem(
                 InboxKind.ALARM,

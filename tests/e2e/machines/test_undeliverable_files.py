@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.machines.machines import load_space_warning
+from lms_desktop.client.overview.inbox import InboxKind, load_inbox
 from lms_desktop.client.records import save_record, upload_blob
 from lms_desktop.protocol.local import PutManifest
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
@@ -48,3 +49,5 @@ async def test_storage_node_copies_honest_links_and_reports_the_others(tmp_path:
         await eventually(is_reported)
         assert (has_blob(node, honest), has_blob(node, understated)) == (True, False)
         assert "missing or damaged on A" in await load_space_warning(lab.admin)
+        (alert,) = [item for item in await load_inbox(lab.admin) if item.kind is InboxKind.ALARM]
+        assert alert.subtitle == "This computer"
