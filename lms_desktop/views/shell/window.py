@@ -498,8 +498,13 @@ class AppWindow(QWidget):
 
         if self.link is not None:
             dialog = RepairDialog(self, self.link, self.messages)
-            dialog.accepted.connect(lambda: self.tasks.start(self._wait_for_stage(), key="stage"))
+            dialog.accepted.connect(self._continue_after_repair)
             dialog.open()
+
+    def _continue_after_repair(self) -> None:
+        if self._stack.currentWidget() is self.sign_in_view:
+            self.sign_in_view.set_invitation_mode(False)  # This moves the focus off the Repair link.
+        self.tasks.start(self._wait_for_stage(), key="stage")
 
     def appoint_administrator(self) -> None:
         """Let the holder of the recovery kit create an administrator's account and sign in with it."""

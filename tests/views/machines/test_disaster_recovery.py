@@ -77,5 +77,6 @@ def test_school_is_repaired_from_an_old_stick_and_one_workstation(
             for box in dialog.lost.values():
                 teacher.press(box.objectName(), settle=False)
             repair.confirm(teacher)
+            teacher.wait_until(lambda: teacher.window.focusWidget() is teacher.window.sign_in_view.username)
         assert run(drill.lost(node)) == {"file 2", "file 3"}
         assert {row.name for row in run(node.link.query(list_machines)) if row.active} == {"D", "E"}
