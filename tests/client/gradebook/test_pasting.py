@@ -185,3 +185,7 @@ def test_a_second_table_is_not_read_with_the_first_ones_headings(headings: str) 
 
 def test_repeated_headings_continue_a_table() -> None:
     assert saved("Name|Oral\nMia Larsen|7\nNAME|ORAL\nYusuf Demir|8") == "mia Oral 7, yusuf Oral 8"
+
+
+def test_a_row_without_a_name_says_so() -> None:
+    assert plan("Name|Oral\nMia Larsen|7\n|7").edits[-1].error == "This row names no student."

@@ -396,6 +396,8 @@ class GradeSheetMatcher(Generic[S]):
             return replace(row, problem=_("This row has more cells than there are headings."))
         if line in sheet.people:
             return replace(row, student=self.students[sheet.people[line]])
+        if not (name or identifier):
+            return replace(row, problem=_("This row names no student."))
         return self._identify(row, name, identifier)
 
     def _identify(self, row: StudentRow[S], name: str, identifier: str) -> StudentRow[S]:
