@@ -100,10 +100,12 @@ class CellCheck(Generic[Row]):
 
     Attributes:
         state: Returns whether the row is checked, or None if it has no checkbox.
+        box_only: A click on the text only selects the row. For tables that show the selected row's details.
     """
 
     state: Callable[[Row], bool | None]
     toggle: Callable[[Row], None]
+    box_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -396,6 +398,7 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         self._preferred_width = 0  # pixels needed to show all but very long texts
         self._max_rows = 0  # height limit in rows; 0 leaves the height to the layout
         self._pressed_link: tuple[CellLink[Row], Row] | None = None
+        self._pressed_at = QPoint()
         self.rows = RowsModel(columns, self, identity=identity)
         self.setModel(self.rows)
         self.setItemDelegate(PillDelegate(self))
@@ -422,7 +425,7 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
             self.setSortingEnabled(True)
         self.doubleClicked.connect(lambda index: self.row_activated.emit(self.rows.row_at(index.row())))
         self.selectionModel().selectionChanged.connect(lambda *_: self.row_selected.emit(self.selected_row()))
-        self.clicked.connect(lambda index: self._toggle(self.rows.row_at(index.row()), index.column()))
+        self.clicked.connect(self._on_clicked)
         theme.changed.connect(self.viewport().update)
         self.horizontalScrollBar().rangeChanged.connect(lambda *_: self._update_height())
 
@@ -634,6 +637,13 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         else:
             self.row_activated.emit(row)
 
+    def _on_clicked(self, index: QModelIndex) -> None:
+        check = self.rows.columns[index.column()].check
+        cell = self.visualRect(index)
+        box_area = QRect(cell.left(), cell.top(), PADDING + CHECK_WIDTH, cell.height())
+        if check is not None and (not check.box_only or mirrored(box_area, cell).contains(self._pressed_at)):
+            self._toggle(self.rows.row_at(index.row()), index.column())
+
     def _toggle(self, row: Row, column: int) -> None:
         check = self.rows.columns[column].check
         if check is not None and check.state(row) is not None:
@@ -657,7 +667,8 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         is_plain = event.button() == Qt.MouseButton.LeftButton and not event.modifiers()
-        self._pressed_link = self._link_at(event.position().toPoint()) if is_plain else None
+        self._pressed_at = event.position().toPoint()
+        self._pressed_link = self._link_at(self._pressed_at) if is_plain else None
         super().mousePressEvent(event)
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from PySide6.QtCore import QMimeData, Qt
+from PySide6.QtCore import QMimeData, QPoint, Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
@@ -12,6 +12,7 @@ from tests.support.files.pdf_text import text_of
 from tests.support.files.typed_tests import SCIENCE_TEST, word_test
 from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_coursework, open_new, switch_to
+from tests.views.runner import visible_text
 from tests.views.sample_courses import create_class, list_students
 
 
@@ -85,3 +86,25 @@ def test_a_clicked_key_survives_closing_and_nothing_is_added_twice(open_app, tmp
     omar.press("paste_questions.ok")
     omar.wait_for_text("already in the bank")
     assert [item.body.solution() for item in omar.page.bank.items.values()] == [("1",), ("0",), ()]
+
+
+def test_clicking_a_question_shows_it_and_only_its_box_leaves_it_out(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    omar.window.shell.navigate(Route("course", create_class(omar, list_students(omar)[0])))
+    open_tab(omar, "item_bank")
+    omar.press("bank.paste")
+    clipboard = QMimeData()
+    clipboard.setText(SCIENCE_TEST)
+    omar.find("paste_questions.text").insertFromMimeData(clipboard)
+    omar.wait_for_text("To add: 3 questions.")
+    table = omar.find("paste_questions.parts")
+    row = next(number for number, part in enumerate(table.rows.rows) if part.settings.is_question)
+    cell = table.visualRect(table.rows.index(row, 0))
+
+    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=cell.center())
+    assert table.currentIndex().row() == row
+    assert "To add: 3 questions." in visible_text(omar.dialog("paste_questions"))
+
+    box = QPoint(cell.left() + 20, cell.center().y())
+    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=box)
+    omar.wait_for_text("To add: 2 questions.")

@@ -67,7 +67,9 @@ class PasteReview(QWidget):
             _("Questions"),
             [
                 Column(
-                    _("Question"), lambda part: part.title, check=CellCheck(self._is_included, self._toggle)
+                    _("Question"),
+                    lambda part: part.title,
+                    check=CellCheck(self._is_included, self._toggle, box_only=True),
                 ),
                 Column(_("Key"), self._status, 110, tone=self._tone),
             ],
