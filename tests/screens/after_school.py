@@ -76,6 +76,8 @@ async def _visit(camera: Camera, window: AppWindow, scenes: Scenes) -> None:
         await camera.capture_page(f"after-school-{name}", window, route)
         shown = _page_text(window).casefold()
         missing += [(name, text) for text in texts if text.casefold() not in shown]
+        if name == "quiz":
+            assert "not enough computers" not in shown, "the status bar already says so"
     assert not missing, missing
     assert not [message for message in window.messages.history if message.is_problem]
 

@@ -194,7 +194,7 @@ class StudentMonitor(SubmissionListPage):
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
         )
-        self._offline.set_message("" if has_quorum else offline, "warning")
+        self._offline.set_message(offline if attempts and not has_quorum else "", "warning")
         overdue = [
             row.grading
             for row in rows
