@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.connection.link import Event, committed_only
 from lms_desktop.client.courses import course, drafts, staff
@@ -14,12 +16,15 @@ from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.revisions import list_edit_conflicts
 from lms_desktop.school.tentative import is_tentative
+from lms_desktop.views.submissions.sync_status import list_pending_items, rejected_items_text
 from tests.e2e.lab import Classroom, edit_from_revision, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
@@ -95,6 +100,59 @@ async def test_a_draft_is_edited_and_published_across_restarts_without_duplicate
     assert await list_own_rejections(teacher) == []
     for reader in (teacher, classroom.students[0]):
         assert await new_items(reader, classroom) == [("Third", False), ("Rain", False)]
+
+
+@async_test
+async def test_items_with_files_keep_their_place_among_those_that_sync_sooner(
+    classroom: Classroom, laptop: Laptop, tmp_path: Path
+) -> None:
+    course_id = classroom.course
+    await laptop.leave()
+    teacher = await laptop.restart_offline()
+    for title, save in (("Draft", drafts.save_draft), ("Published", drafts.publish)):
+        notes = tmp_path / f"{title}.txt"
+        notes.write_text(title, "utf-8")
+        await save(
+            teacher, course=course_id, content=Material(title), files=await drafts.validate_files([notes])
+        )
+    teacher = await laptop.restart_offline()
+    await drafts.publish(teacher, course=course_id, content=Material("Rain", text="It falls."))
+    assert await new_items(teacher, classroom) == [("Draft", True), ("Published", True), ("Rain", True)]
+
+    await laptop.sync()
+
+    assert await new_items(teacher, classroom) == [("Draft", False), ("Published", False), ("Rain", False)]
+
+
+@async_test
+async def test_a_waiting_question_is_in_the_bank_as_soon_as_it_is_added(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    await laptop.leave()
+    bank = ItemBank(await laptop.restart_offline(), classroom.course)
+    question = QuizItem("How do clouds form?", Essay())
+
+    (question_id,), _sent = await bank.add([question])
+
+    assert bank.items == {question_id: question}
+    assert bank.waiting == {question_id}
+
+
+@async_test
+async def test_the_checkpoints_of_an_evening_are_not_shown_as_waiting_or_rejected_work(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    await laptop.leave()
+    for _sign_in in range(2):
+        teacher = await laptop.restart_offline()
+        await teacher.checkpoints.check()
+        await teacher.sign_checkpoint()
+    assert await list_pending_items(teacher) == ()
+
+    await laptop.sync()
+
+    assert Outcome.CHECKPOINT_BEHIND in [item.code for item in await teacher.outbox()]
+    assert await rejected_items_text(teacher) == ""
 
 
 @async_test

@@ -130,8 +130,15 @@ async def load_author_notices(session: Session) -> list[RejectionNotice]:
 
 
 async def list_unrecorded_rejections(session: Session) -> list[OutboxItem]:
-    """Return the rejected items of the user's outbox that the ledger has no notice for, newest first."""
-    rejected = [item for item in await session.outbox() if item.state is ItemState.REJECTED]
+    """Return the rejected items of the user's outbox that the ledger has no notice for, newest first.
+
+    A checkpoint that a newer one has overtaken is left out, because nothing was lost.
+    """
+    rejected = [
+        item
+        for item in await session.outbox()
+        if item.state is ItemState.REJECTED and item.code != Outcome.CHECKPOINT_BEHIND
+    ]
     recorded = {row.rejection for row in await list_own_rejections(session)} if rejected else set()
     unrecorded = (item for item in rejected if derive_record_id(*item.key) not in recorded)
     return sorted(unrecorded, key=lambda item: item.queued_ms, reverse=True)

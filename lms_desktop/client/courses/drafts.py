@@ -14,7 +14,7 @@ from typing import Any, Generic, TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.dates import require_ordered_dates
-from lms_desktop.client.courses.placement import Placement, reserve
+from lms_desktop.client.courses.placement import Placement, hold_place, reserve
 from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
@@ -191,11 +191,15 @@ async def publish(
     origin = None if draft is None else draft_reference(draft.number, draft.payload)
     label = _("New: “{title}”").format(title=content.title)
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
+    place = place or Placement()
     if draft is None and not isinstance(content, Announcement):
         command = replace(command, plan_id=await reserve(session, course, place))
     if draft is not None and draft.is_quiz:
         command = replace(command, quiz=draft.payload.quiz)
-    return await session.send(command, label=label)
+    sent = await session.send(command, label=label)
+    if draft is None and _has_files(content):
+        await hold_place(session, course, place, sent)
+    return sent
 
 
 async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
@@ -415,6 +419,7 @@ async def _send_draft(  # noqa: PLR0913
         content = replace(content, solutions=replace(content.solutions, opened=False))
     command_id = session.new_command_id()
     ciphertext, schedule = await encrypt_draft(session, course, content, payload, publish_at, command_id)
+    place = place or Placement()
     plan_id = None if isinstance(content, Announcement) else await reserve(session, course, place)
     is_section = isinstance(content, Section) and not content.is_subheading
     command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section, restores)
@@ -423,7 +428,10 @@ async def _send_draft(  # noqa: PLR0913
     if replaces is not None:
         await _require_no_activity(session, envelope)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
-    return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
+    sent = WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
+    if replaces is None and files is not None:
+        await hold_place(session, course, place, sent)
+    return sent
 
 
 async def _require_no_activity(session: Session, envelope: Envelope) -> None:

@@ -5,8 +5,11 @@ Each item has a plan ID, which stays the same when the item is published or copi
 
 import secrets
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+from lms_desktop.client.connection.link import committed_only
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import PlanMove, list_plan_entries
@@ -26,6 +29,11 @@ class Placement:
     section: int | None = None
     before: int | None = None
 
+    @property
+    def is_at_end(self) -> bool:
+        """Whether the item goes to the end of the whole plan."""
+        return self.section is None and self.before is None
+
     def for_another_item(self) -> "Placement":
         """Return the same destination with a new plan ID."""
         return Placement(section=self.section, before=self.before)
@@ -43,12 +51,30 @@ async def move(
     return await session.send(PlanMove(course, tuple(items), section, before), label=_("Reorder course"))
 
 
-async def reserve(session: Session, course: int, place: Placement | None) -> int:
+async def reserve(session: Session, course: int, place: Placement) -> int:
     """Reserve a new item's position and return its plan ID. The item may commit before or after this."""
-    place = place or Placement()
-    if place.section is not None or place.before is not None:
+    if not place.is_at_end:
         await move(session, course=course, items=[place.plan_id], section=place.section, before=place.before)
     return place.plan_id
+
+
+async def hold_place(session: Session, course: int, place: Placement, sent: WriteResult) -> None:
+    """Keep a new item with files ahead of those that are added while it waits to commit.
+
+    Later commands overtake an upload, so the item would otherwise land after them, even in another section.
+    """
+    if not sent.is_pending or not place.is_at_end:
+        return
+    with suppress(ClientError):  # The item is saved. An error would make the user add it again.
+        shown = await session.query(list_plan_entries, course)
+        with committed_only():
+            committed = await session.query(list_plan_entries, course)
+        # A move would be rejected if the item is not shown, as when its course has yet to commit.
+        waiting_ids = {entry.plan_id for entry in shown} - {entry.plan_id for entry in committed}
+        if place.plan_id in waiting_ids:
+            command = PlanMove(course, (place.plan_id,))
+            command_id = session.new_command_id()  # It must not queue behind the upload.
+            await session.send(command, label=_("Reorder course"), wait_s=0, command_id=command_id)
 
 
 async def match_placement(session: Session, place: Placement, *, source: int, target: int) -> Placement:

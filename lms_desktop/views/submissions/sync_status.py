@@ -26,6 +26,7 @@ from lms_desktop.client.submissions.submit import SubmissionProgress, list_pendi
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, OutboxItem
+from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.machines.machines import list_machines
@@ -38,6 +39,7 @@ from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import TaskScope
+from lms_desktop.views.widgets.unsynced_banner import is_working_alone
 
 POLL_INTERVAL_MS = 1000
 MAX_REJECTED_SHOWN = 3
@@ -79,6 +81,8 @@ class PendingItem:
 async def list_pending_items(session: Session) -> tuple[PendingItem, ...]:
     """Return the user's interrupted uploads and the local writes that are not yet durable.
 
+    The daily checkpoint is left out, because it is not the user's work.
+
     Raises:
         SignedOutError: The session has ended.
     """
@@ -102,6 +106,7 @@ async def list_pending_items(session: Session) -> tuple[PendingItem, ...]:
             item.state == ItemState.ACCEPTED,
         )
         for item in await session.pending()
+        if item.kind != Checkpoint.KIND
     ]
     return (*interrupted, *items)
 
@@ -156,8 +161,14 @@ def sync_state_text(item: OutboxItem) -> str:
     return text
 
 
-def pending_items_hint(items: Sequence[PendingItem]) -> str:
-    """Explain what happens next to pending items and what the user needs to do."""
+def pending_items_hint(items: Sequence[PendingItem], *, can_switch_off: bool = False) -> str:
+    """Explain what happens next to pending items and what the user needs to do.
+
+    Args:
+        can_switch_off: Leaving the computer on would not help, and it keeps its disk.
+    """
+    if can_switch_off:
+        return _("You can switch this computer off. Your changes sync when it is on again with the others.")
     lines = []
     if any(item.accepted for item in items):
         lines.append(
@@ -312,9 +323,10 @@ class SyncStatusDialog(Dialog):
         self._empty.title.setText(stored_text(copies) if copies else _("All work synced"))
         self._offline_banner.set_message(status.offline_message, "warning")
         self._rejected_banner.set_message(rejected, "danger")
-        self._hint.setText(pending_items_hint(items))
+        is_alone = is_working_alone(status, is_staff=self._session.person.role is not Role.STUDENT)
+        self._hint.setText(pending_items_hint(items, can_switch_off=is_alone))
         self._table.set_rows(items)
-        self._table.fit_to_rows(8)
+        self._table.fit_to_rows(5)
         self._table.setVisible(bool(items))
         self._hint.setVisible(bool(items))
         self._empty.setVisible(not (items or rejected or local))

@@ -22,6 +22,11 @@ WARNING_DELAY_MS = 3000
 """Work that syncs within this time causes no warning."""
 
 
+def is_working_alone(status: NodeStatus, *, is_staff: bool) -> bool:
+    """Return whether staff are using a computer that keeps its disk, while too few others are on."""
+    return is_staff and status.quorum_shortfall is not None and not status.guest
+
+
 class EventBridge(QObject):
     """Forwards node events from the connection's thread to the UI thread."""
 
@@ -71,8 +76,7 @@ class UnsyncedWorkBanner(StatusMessage):
         self._update(status)
 
     def _update(self, status: NodeStatus) -> None:
-        is_working_alone = self._is_staff and status.quorum_shortfall and not status.guest
-        if is_working_alone or not status.unsynced:
+        if is_working_alone(status, is_staff=self._is_staff) or not status.unsynced:
             self._delay_timer.stop()
             self.set_message("")
         elif self.text():
@@ -101,6 +105,14 @@ class UnsyncedWorkBanner(StatusMessage):
     def _warn(self) -> None:
         status = self._status
         if status is None or not status.unsynced:
+            return
+        if status.quorum_shortfall and not (status.guest or status.is_halted):
+            text = ngettext(
+                "{n} item has not synced. Keep this computer on, or switch it on again with the others.",
+                "{n} items have not synced. Keep this computer on, or switch it on again with the others.",
+                status.unsynced,
+            )
+            self.set_message(text.format(n=status.unsynced), "warning")
             return
         text = (
             ngettext(

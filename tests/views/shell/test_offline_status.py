@@ -50,6 +50,7 @@ def test_staff_are_not_told_to_keep_the_only_computer_on(run: Runner) -> None:
         assert banner.text() == ""
     banner.set_staff(False)
     run.until(lambda: "Keep this computer on" in banner.text())
+    assert "or switch it on again with the others" in banner.text(), "staff see this after signing out"
 
 
 def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Actor]) -> None:

@@ -12,3 +12,9 @@ def test_hint_distinguishes_accepted_from_sending() -> None:
     assert "Received work already counts." in hint
     assert "until your work is received" not in hint
     assert hint in pending_items_hint([SENT, ACCEPTED])
+
+
+def test_a_teacher_who_works_alone_may_switch_the_computer_off() -> None:
+    hint = pending_items_hint([SENT, ACCEPTED], can_switch_off=True)
+    assert "You can switch this computer off." in hint
+    assert "Keep this computer on" not in hint

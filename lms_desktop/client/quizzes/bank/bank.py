@@ -163,9 +163,9 @@ class ItemBank:
             else BankBatch(blob=await upload_blob(self.session, data=data))
         )
         result = await save_record(self.session, batch, course=self.course, slot=random_id())
-        if not result.is_pending:
-            with suppress(ClientError):  # the change is saved, and the next one tidies up
-                await self.load()
+        with suppress(ClientError):  # the change is saved, and the next one tidies up
+            await self.load()
+            if not result.is_pending:
                 await self._delete_superseded()
         return result
 
