@@ -155,11 +155,14 @@ async def list_unrecorded_rejections(
 ) -> list[OutboxItem]:
     """Return the rejected items of the user's outbox that the ledger has no notice for, newest first.
 
-    Pass `outbox` if it has just been listed.
+    A checkpoint that a newer one has overtaken is left out, because nothing was lost. Pass `outbox` if it
+    has just been listed.
     """
     if outbox is None:
         outbox = await session.outbox()
-    rejected = [item for item in outbox if item.state is ItemState.REJECTED]
+    rejected = [
+        item for item in outbox if item.state is ItemState.REJECTED and item.code != Outcome.CHECKPOINT_BEHIND
+    ]
     recorded = {row.rejection for row in await list_own_rejections(session)} if rejected else set()
     unrecorded = (item for item in rejected if derive_record_id(*item.key) not in recorded)
     return sorted(unrecorded, key=lambda item: item.queued_ms, reverse=True)
