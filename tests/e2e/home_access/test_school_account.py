@@ -50,9 +50,8 @@ async def test_doctor_warns_if_the_folder_is_not_set(
     for is_on, folder, warns in ((True, "off", True), (True, "~", False), (False, "off", False)):
         await save_access_settings(classroom.admin, AccessSettings(school_sign_in=is_on))
         monkeypatch.setenv("LMS_DESKTOP_SIGN_IN_FOLDER", folder)
-        assert (
-            any("School sign-in" in each.what for each in run_checks(classroom.school.nodes[0].data)) is warns
-        )
+        findings = await asyncio.to_thread(run_checks, classroom.school.nodes[0].data)
+        assert any("School sign-in" in each.what for each in findings) is warns
 
 
 @async_test
