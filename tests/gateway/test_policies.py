@@ -30,6 +30,7 @@ from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.own_totals import load_own_totals
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline import returned_files
@@ -158,7 +159,7 @@ async def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classro
         released = (await load_assignment_details(phone, assignment=classroom.assignment)).grade
         assert released is not None
         assert released.content.returned is not None
-        files = await returned_files.open_returned_files(phone, released.content.returned)
+        files = await open_returned_files(phone, released.content.returned)
         assert await read_single_file(files) == marked.read_bytes()
         assert await load_own_grades(phone) == await load_own_grades(student)
         row = await course.get_course(phone, classroom.course)

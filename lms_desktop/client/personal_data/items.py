@@ -12,8 +12,8 @@ from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
 from lms_desktop.client.files.download import safe_relative_paths
 from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import open_submission
-from lms_desktop.client.grading.offline.returned_files import open_returned_files
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.grading.rubrics.rubric_text import format_criterion_score
 from lms_desktop.client.keys.encryption import (

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.keys.encryption import GRADE_FILE, GradeContent
 from lms_desktop.client.quizzes.bank.bank import read_batch
 from lms_desktop.client.recovery.lost_changes import LostChange, walk_values

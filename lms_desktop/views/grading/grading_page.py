@@ -22,6 +22,7 @@ from lms_desktop.client.grading.feedback.comment_bank import (
     apply_points_adjustment,
     earlier_comments,
 )
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grading_list import (
@@ -31,7 +32,6 @@ from lms_desktop.client.grading.grading_list import (
     load_grading_list,
     reload_grading_rows,
 )
-from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.grading.offline.bulk_download import student_folder_name
 from lms_desktop.client.grading.release.grade_release import preview_release
 from lms_desktop.client.grading.rubrics.rubrics import redact_file_name
@@ -771,7 +771,7 @@ class GradingPage(Page):
 
     async def _open_returned(self) -> None:
         if self.form.returned is not None:
-            self._open_files = await returned_files.open_returned_files(self.session, self.form.returned)
+            self._open_files = await open_returned_files(self.session, self.form.returned)
             self.chooser.show_files(self._open_files.files)
             await self._show_file(default_file(self._open_files.files))
 

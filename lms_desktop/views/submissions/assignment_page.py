@@ -16,7 +16,7 @@ from lms_desktop.client.formatting import (
     format_datetime,
     now_ms,
 )
-from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.student.own_grades import (
     describe_graded_version,

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, NodeUnreach
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.recordings import read_subtitles, recording_of
 from lms_desktop.client.formatting import format_size
-from lms_desktop.client.grading.offline.returned_files import open_returned_files
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.home_access.gateway_client import is_outage
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.labels import describe_annotation

@@ -11,6 +11,7 @@ from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.errors import DeferredKeyError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.offline import returned_files
@@ -90,7 +91,7 @@ async def test_she_gets_what_was_released_even_after_the_years_end(
     (grade,) = (each.content for each in await load_own_grades(student) if each.assignment == essay)
     assert grade.points == 1600, "the later draft stays with the staff"
     assert grade.returned is not None
-    returned = await returned_files.open_returned_files(student, grade.returned)
+    returned = await open_returned_files(student, grade.returned)
     assert await read_single_file(returned) == b"Well done"
 
 

@@ -24,6 +24,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.gradebook.export import export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.feedback import comment_bank
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_drafts import GradeLocks, resolve_grade_conflict, save_grade_draft
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
@@ -280,9 +281,7 @@ async def test_returned_files_are_hidden_until_release(graders: GradingFixture, 
     assert (row.saved_grade.points, row.saved_grade.feedback) == (900, "-1 & so on")
     assert row.saved_grade.returned is not None
     assert (
-        await read_single_file(
-            await returned_files.open_returned_files(graders.second, row.saved_grade.returned)
-        )
+        await read_single_file(await open_returned_files(graders.second, row.saved_grade.returned))
         == annotated
     )
 
@@ -298,8 +297,7 @@ async def test_returned_files_are_hidden_until_release(graders: GradingFixture, 
     assert page.grade is not None
     assert page.grade.content.returned is not None
     assert (
-        await read_single_file(await returned_files.open_returned_files(student, page.grade.content.returned))
-        == annotated
+        await read_single_file(await open_returned_files(student, page.grade.content.returned)) == annotated
     )
     (line,) = [item for item in await load_own_grades(student) if item.assignment == graders.assignment]
     assert line.content.returned == page.grade.content.returned

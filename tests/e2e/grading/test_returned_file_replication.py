@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from lms_desktop.client.files import preflight
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.offline import returned_files
@@ -37,10 +38,7 @@ async def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_mach
     )
     await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
     returned = await eventually(lambda: _returned(student, assignment))
-    assert (
-        await read_single_file(await returned_files.open_returned_files(student, returned))
-        == annotated.read_bytes()
-    )
+    assert await read_single_file(await open_returned_files(student, returned)) == annotated.read_bytes()
     (file_row,) = await staff.query(get_grade_file, file.file)
 
     async def is_replicated() -> bool:

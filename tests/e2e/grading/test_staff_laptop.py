@@ -7,6 +7,7 @@ from pathlib import Path
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import announcements, course, versions
 from lms_desktop.client.files import preflight
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.offline import returned_files
@@ -69,7 +70,7 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
         )
 
         staff = await laptop.restart_offline()
-        files = await returned_files.open_returned_files(staff, returned)
+        files = await open_returned_files(staff, returned)
         assert await read_single_file(files) == marked.read_bytes()
         assert await load_rubric(staff, course=lab.course, assignment=assignment) == RUBRIC
         await asyncio.gather(*(node.restart() for node in school.nodes))
@@ -82,7 +83,7 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
         grade = (await load_assignment_details(student, assignment=assignment)).grade
         assert grade is not None
         assert (grade.content.points, grade.content.returned) == (1500, returned)
-        files = await returned_files.open_returned_files(student, returned)
+        files = await open_returned_files(student, returned)
         assert await read_single_file(files) == marked.read_bytes()
         annotations = await load_released_annotations(student, course=lab.course, assignment=assignment)
         assert len(annotations) == len(MARKS)

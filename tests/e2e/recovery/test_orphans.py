@@ -11,9 +11,9 @@ from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.grading.feedback import comment_bank
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.keys.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.machines.repair import RepairKeys
 from lms_desktop.client.people import people
@@ -87,10 +87,7 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     (grade,) = await load_grade_history(student, assignment=lost.assignment, student=row.student)
     assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
     assert grade.value.returned is not None
-    assert (
-        await read_single_file(await returned_files.open_returned_files(student, grade.value.returned))
-        == MARKED
-    )
+    assert await read_single_file(await open_returned_files(student, grade.value.returned)) == MARKED
 
     from_student, from_staff = sorted(
         await student.query(list_student_threads, student.person.number), key=lambda row: row.is_from_staff

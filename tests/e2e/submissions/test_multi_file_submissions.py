@@ -9,6 +9,7 @@ from lms_desktop.cli import verify
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.grading.duplicates import DuplicateIndex
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline import bulk_download, returned_files
 from lms_desktop.client.session import Session
@@ -132,7 +133,7 @@ async def test_project_is_downloaded_annotated_and_returned_with_original_names(
     )
     assert row.saved_grade is not None
     assert row.saved_grade.returned is not None
-    assert await contents(await returned_files.open_returned_files(staff, row.saved_grade.returned)) == {
+    assert await contents(await open_returned_files(staff, row.saved_grade.returned)) == {
         "game/main.py": b"print('hello')  # say whom",
         "game/notes.md": b"See line 1.",
     }

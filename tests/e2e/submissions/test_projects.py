@@ -10,6 +10,7 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading.duplicates import DuplicateIndex, load_distributed_files
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.offline import bulk_download, returned_files
 from lms_desktop.client.submissions import claims, my_submissions, receipts, submit
@@ -108,7 +109,7 @@ async def test_returned_files_are_added_and_replace_only_by_name(
     (returned,) = [
         row.latest_grade.returned for row in rows if row.latest_grade and row.latest_grade.returned
     ]
-    stored = await returned_files.open_returned_files(staff, returned)
+    stored = await open_returned_files(staff, returned)
     contents = {file.name: await stored.read(file) for file in stored.files}
     assert contents == {"a.py": b"three", "b.py": b"two", "c.py": b"two"}
 

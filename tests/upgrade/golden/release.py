@@ -19,8 +19,8 @@ from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.local_autosaves import SavedText
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
-from lms_desktop.client.grading.offline import returned_files
 from lms_desktop.client.grading.quizzes.quiz_scoring import QuizScorer
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people.people import list_accounts
@@ -160,9 +160,7 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
             await _hash_files(await open_submission(staff, version=version)) for version in row.versions
         ]
         if grade := row.latest_grade:
-            returned = grade.returned and await _hash_files(
-                await returned_files.open_returned_files(staff, grade.returned)
-            )
+            returned = grade.returned and await _hash_files(await open_returned_files(staff, grade.returned))
             seen[f"feedback for {row.name}"] = [grade.feedback, returned]
     return seen
 

@@ -199,7 +199,7 @@ def test_gradebook_opens_on_the_current_term_with_one_total(open_app) -> None:
     totals = [f"Total / {name}" for name in ("Whole year", "Autumn", "Spring", "Summer")]
     assert other_than_grades() == totals
     select(omar, list(shown(omar))[-1])
-    QGuiApplication.clipboard().setText("4\t70")
+    QGuiApplication.clipboard().setText("4\t3")
     omar.press_keys("Ctrl+V")
     omar.wait_for_text("do not fit in the gradebook")
 

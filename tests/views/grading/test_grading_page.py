@@ -18,6 +18,7 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_revisions import load_grade_history
@@ -515,7 +516,7 @@ def test_externally_edited_file_is_returned_only_to_its_student(
     select_student(grader, first)
     grader.press("grading.return_edited")
     wait_for_commit(grader, scenario, lambda students: returned(students) == [submitted.name])
-    stored = grader.run(returned_files.open_returned_files(grader.window.session, form.returned))
+    stored = grader.run(open_returned_files(grader.window.session, form.returned))
     assert grader.run(stored.read(stored.files[0])) == annotated
     grader.wait_until(lambda: "Stored on 1 computer" in status.text())
 

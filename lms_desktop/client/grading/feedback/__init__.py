@@ -1,1 +1,1 @@
-"""A grader's annotations and reusable comments."""
+"""A grader's annotations, reusable comments and returned files."""

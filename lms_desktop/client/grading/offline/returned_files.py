@@ -28,14 +28,15 @@ from msgspec import structs
 
 from lms_desktop.client.concurrency import finish_in_thread, run_concurrently
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidFileError, NodeUnreachableError
+from lms_desktop.client.errors import ClientError, InvalidFileError, NodeUnreachableError
 from lms_desktop.client.files.archives import FolderSource, SourceEntry, ZipSource, open_source
-from lms_desktop.client.files.blobs import StoredFiles, upload_files
+from lms_desktop.client.files.blobs import upload_files
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths
 from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.files.preflight import CheckedFile, check_count, inspect_file
+from lms_desktop.client.grading.feedback.feedback_files import open_returned_files
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import GradingRow, load_file_lists, load_grading_list
 from lms_desktop.client.grading.offline.bulk_download import INDEX_FILE
@@ -44,9 +45,9 @@ from lms_desktop.client.keys.encryption import GRADE_FILE, FeedbackFiles, GradeC
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
-from lms_desktop.school.grading.grades import GradeFile, get_grade_file
+from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.system.filesystem import remove, remove_folder
-from lms_desktop.trust.item_encryption import EncryptionContext, FileKey, generate_item_key
+from lms_desktop.trust.item_encryption import FileKey, generate_item_key
 
 _USERNAME = re.compile(r"\(([a-z0-9][a-z0-9._@+-]*)\)", re.IGNORECASE | re.ASCII)
 _VERSION = re.compile(r"\) - v(\d{1,6})(?!\d)(?: - [^-]+ - (?P<file>.+))?", re.ASCII | re.DOTALL)
@@ -338,26 +339,6 @@ async def _store(
     envelope = session.sign(session.keys, command_id, command)
     await session.wait_for_outcome(await session.enqueue(envelope, manifest, label), label)
     return FeedbackFiles(command_id.reference, tuple(entry.file for entry in files), item_key)
-
-
-async def open_returned_files(session: Session, returned: FeedbackFiles) -> StoredFiles:
-    """Open the files attached to a decrypted grade.
-
-    Raises:
-        CannotDecryptError: Their record has not replicated to this machine yet.
-    """
-    rows = await session.query(get_grade_file, returned.file)
-    if not rows:
-        raise CannotDecryptError(
-            _("The returned file is not on this computer yet."),
-            hint=_("Wait a moment, then open it again."),
-        )
-    row = rows[0]
-    key = FileKey(
-        returned.key,
-        EncryptionContext(GRADE_FILE, row.course, row.assignment, row.author, row.client_session, row.seq),
-    )
-    return StoredFiles(session.link, row.manifest, key, returned.files)
 
 
 async def _submitted_names_and_hashes(
