@@ -24,7 +24,7 @@ from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.node.machine.identity import KEY_FILE, MachineIdentity
 from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.node.recovery import archive
-from lms_desktop.node.recovery.pool import RepairError
+from lms_desktop.node.recovery.pool import DAMAGED_CHUNK_SUFFIX, RepairError
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage, disk_full_error
 from lms_desktop.node.transport.cluster_file import (
     CLUSTER_FILE,
@@ -195,4 +195,7 @@ def move_files(staging: Path, store: BlobStore) -> None:
                 store.put_manifest(manifest)
             elif chunk := collected.chunk(digest):
                 store.put_chunk(digest, chunk)
+    for path in staging.glob(f"*{DAMAGED_CHUNK_SUFFIX}"):
+        # Reading quarantines a chunk that no source replaced. Until then, its file would count as stored.
+        store.chunk(bytes.fromhex(path.stem))
     store.reindex()

@@ -39,6 +39,8 @@ from lms_desktop.trust.envelope import is_erased, next_head, payload_hash
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import WireError
 
+DAMAGED_CHUNK_SUFFIX: Final = ".damaged"
+"""An empty file with this suffix names a chunk that is corrupt in the machine's own store."""
 RESERVE_BYTES: Final = 100 * 10**6
 """Disk space that the pool leaves to the running node."""
 MAX_NAMED_FILES: Final = 500
@@ -342,7 +344,11 @@ class Pool:
             )
 
     def _has_chunk(self, digest: bytes) -> bool:
-        return chunk_hash(self._new_files.chunk(digest) or read_object(self._own_files, digest)) == digest
+        data = self._new_files.chunk(digest) or read_object(self._own_files, digest)
+        is_intact = chunk_hash(data) == digest
+        if data and not is_intact:
+            (self.folder / f"{digest.hex()}{DAMAGED_CHUNK_SUFFIX}").touch()
+        return is_intact
 
     def list_wanted(self, after: bytes) -> tuple[bytes, ...]:
         """Return the next batch of missing manifests' and chunks' hashes."""
