@@ -419,23 +419,35 @@ async def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Clas
     ines = lab.admin
     await staff.set_staff(omar, course=lab.course, people=(omar.person.number, ines.person.number))
     year = Year(lab, ines, await add_tutor_group(ines, ines, [mia]), await define_terms(ines))
-    for node in lab.school.nodes[1:]:
-        node.kill()
+    office, second, classroom = lab.school.nodes
+    omar = await sign_in(lab.school, "omar", classroom)
+    applied = (await office.status()).applied
+
+    async def has_caught_up() -> bool:
+        return (await classroom.status()).applied >= applied
 
     async def is_offline() -> bool:
         return not (await omar.status()).quorum
 
+    await eventually(has_caught_up)
+    office.kill()
+    second.kill()
     await eventually(is_offline)
-    for teacher, grade in ((omar, "B"), (ines, "A")):
-        await issue_all(teacher, lab.course, year.term, {mia: ReportText(grade, "")})
-    assert (await year.states())[0] is IssueState.WAITING
+    await issue_all(omar, lab.course, year.term, {mia: ReportText("B", "")})
+    classroom.kill()
+    await office.restart()
+    await issue_all(ines, lab.course, year.term, {mia: ReportText("A", "")})
+    sheet = await year.grades(ines)
+    assert sheet.state(sheet.lines[0]) is IssueState.WAITING
     cards = await year.cards()
     with pytest.raises(InvalidInputError, match="waiting to sync"):
         await signing.sign_cards(ines, cards, cards.lines)
-    await lab.school.nodes[1].restart()
+    await classroom.restart()
 
     async def has_synced() -> bool:
-        return not (await omar.uncommitted_ids() or await ines.uncommitted_ids())
+        if await omar.uncommitted_ids() or await ines.uncommitted_ids():
+            return False
+        return (await office.status()).applied == (await classroom.status()).applied
 
     await eventually(has_synced)
     for teacher in (ines, omar):
@@ -447,6 +459,7 @@ async def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Clas
             "B",
         }
     await issuing.issue_reports(omar, sheet, [line])
+    await eventually(has_synced)
     assert (await year.states())[0] is IssueState.ISSUED
 
 

@@ -63,6 +63,7 @@ WITHOUT_AUTOSAVE = {
     "ForgottenPassphraseDialog": "credentials",
     "ModelsDialog": "a search field",
     "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
+    "WithdrawCardsDialog": "one choice from a list of reasons",
     "RunDialog": "input for a running program",
     "_EraseDialog": "its subclasses save the reason",
 }
@@ -85,7 +86,7 @@ def open_material(actor: Actor, folder: Path) -> None:
 
 def test_every_dialog_with_input_fields_autosaves() -> None:
     fields = (
-        r"\b(Q(LineEdit|PlainTextEdit|CheckBox)|SpinBox|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
+        r"\b(Q?(LineEdit|PlainTextEdit|CheckBox)|SpinBox|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
     )
     sources = {
         node.name: (ast.unparse(node), ast.unparse(node.bases[0]))
