@@ -129,7 +129,7 @@ def test_an_own_pdf_is_printed_for_one_student_after_its_run_is_stored(open_app,
     printer.setOutputFileName(str(tmp_path / "printed.pdf"))
     printer.setResolution(100)
     system_dialog.done(QPrintDialog.DialogCode.Accepted)
-    omar.wait_for_text("(2 pages)")
+    omar.wait_for_text("Saved: printed.pdf")
     assert [page.get_size() for page in pypdfium2.PdfDocument(tmp_path / "printed.pdf")] == [(612, 792)] * 2
     assert omar.run(course.get_assignment(session, test.record_id)).content == content
 
