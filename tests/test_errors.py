@@ -27,8 +27,8 @@ from tests.node.endpoints import connected_endpoints
 from tests.node.local_rpc import serving
 from tests.support.timeouts import WAIT_S
 
-MISSING = translatable("Entry {index} is missing from the backup", index=1200)
-MISSING_IN_FRENCH = "L’entrée 1\u202f200 est absente de la sauvegarde"
+DIFFERS = translatable("Differs from the other computers at log entry {index}.", index=1200)
+DIFFERS_IN_FRENCH = "Diffère des autres ordinateurs à l’entrée 1\u202f200 du journal."
 
 
 @pytest.fixture(autouse=True)
@@ -43,7 +43,7 @@ def receive(value: object) -> str:
 
 def test_peer_error_with_a_parameter_reaches_the_app_in_french(tmp_path: Path) -> None:
     def fail(*_: object) -> int:
-        raise PeerError("rejected", MISSING, hint=translatable("Try again."))
+        raise PeerError("rejected", DIFFERS, hint=translatable("Try again."))
 
     async def scenario() -> Text:
         async with connected_endpoints(1, 2) as (node, peer), serving(tmp_path) as (server, app):
@@ -54,15 +54,15 @@ def test_peer_error_with_a_parameter_reaches_the_app_in_french(tmp_path: Path) -
             return error.message
 
     message = asyncio.run(scenario())
-    assert str(message).startswith("Entry 1,200 is missing from the backup. Try again (")
+    assert str(message).startswith("Differs from the other computers at log entry 1,200. Try again (")
     i18n.set_language("fr")
-    assert str(message).startswith(f"{MISSING_IN_FRENCH}. Réessayez (")
+    assert str(message).startswith(f"{DIFFERS_IN_FRENCH} Réessayez (")
 
 
 def test_alarm_reason_is_translated_by_the_receiver() -> None:
-    raw = encode(make_alarm(Alarm.JOINING, reason=as_text(ValueError(MISSING))))
+    raw = encode(make_alarm(Alarm.JOINING, reason=as_text(ValueError(DIFFERS))))
     i18n.set_language("fr")
-    assert decode(ActiveAlarm, raw).message.endswith(MISSING_IN_FRENCH)
+    assert decode(ActiveAlarm, raw).message.endswith(DIFFERS_IN_FRENCH)
 
 
 def test_alarm_with_other_parameters_still_renders() -> None:

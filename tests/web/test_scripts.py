@@ -61,7 +61,7 @@ def test_a_script_appears_with_its_grade_and_again_when_it_is_corrected(classroo
 
             await release_grade(staff, work, student, 1500)
             link = (await app.session()).link
-            assert await count_round_trips(link, shell.show(app, route=f"grade/{work}")) == 4
+            assert await count_round_trips(link, shell.show(app, route=f"grade/{work}")) == 3
             assert await count_round_trips(link, shell.show(app, route=f"script/{work}")) == 2
             await tab.open("")
             assert "15 of 20" in await tab.follow("Your script was returned")
