@@ -1,6 +1,7 @@
 """Loads a student's gradebooks of several courses, with as many queries as one course needs."""
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import replace
 
 from lms_desktop.client.courses.granted_time import load_granted_time
@@ -19,6 +20,7 @@ from lms_desktop.school.gradebook.gradebook import MANUAL_GRADE_TYPES, CourseSch
 from lms_desktop.school.gradebook.own_gradebooks import list_own_gradebook_records, list_own_gradebooks
 from lms_desktop.school.records import RecordRow
 from lms_desktop.school.report_cards.term_reports import IssuedGrade
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_gradebook_statuses
 from lms_desktop.school.years import CourseScope
 
 
@@ -36,7 +38,8 @@ async def load_own_gradebooks(session: Session, work: OwnWork) -> list[Gradebook
         for item in book.columns
         if item.assignment and item.assignment.quiz and book.scheme.late.excuses_granted_time
     ]
-    granted, issued, now = await asyncio.gather(
+    statuses, granted, issued, now = await asyncio.gather(
+        _complete_statuses(session, work, books),
         load_granted_time(session, quizzes, [student]),
         open_own_issued_totals(session, [row for row in records if row.type == IssuedGrade.TYPE]),
         session.now_ms(),
@@ -45,7 +48,7 @@ async def load_own_gradebooks(session: Session, work: OwnWork) -> list[Gradebook
     for book in books:
         course_id = book.course.course
         rows = LineRows(
-            statuses=work.statuses,
+            statuses=statuses,
             grades=work.grades,
             submission_times=work.submission_times,
             granted=granted,
@@ -58,6 +61,28 @@ async def load_own_gradebooks(session: Session, work: OwnWork) -> list[Gradebook
         loader = GradebookLoader(session, book, work.accommodations, {}, (), complete=False)
         loaded.append(replace(book, lines=tuple(await loader.calculate_lines(book.lines, rows))))
     return loaded
+
+
+async def _complete_statuses(
+    session: Session, work: OwnWork, books: Sequence[Gradebook]
+) -> list[SubmissionStatusRow]:
+    """Add the statuses that `work` omits in courses that the student has left.
+
+    Without its status, an assignment that no longer applies to the student would count as missing work.
+    """
+    known = {status.assignment for status in work.statuses}
+    omitted = tuple(
+        item.assignment.assignment
+        for book in books
+        for item in book.columns
+        if book.lines[0].former and item.assignment and item.assignment.assignment not in known
+    )
+    if not omitted:
+        return list(work.statuses)
+    students = (session.person.number,)
+    statuses = await session.query(list_gradebook_statuses, students, omitted, work.accommodations, True)
+    # `work` lacks a grade that was released a moment ago. Its change event reloads the page.
+    return [*work.statuses, *(status for status in statuses if status.released is None)]
 
 
 async def _load_empty_books(session: Session, scope: CourseScope) -> tuple[list[Gradebook], list[RecordRow]]:
