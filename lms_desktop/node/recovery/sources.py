@@ -146,11 +146,14 @@ class DataFolderSource:
         announcement = None
         with suppress(OSError, sqlite3.Error):
             announcement = self._replication.latest or load_announcement(self._folder)
+        # A node that has just started can learn of a dead leader from an old announcement that a peer kept.
+        leader = host.leader
+        hears_leader = leader is not None and (
+            not host.leadership.needs_upstream or host.transport.is_online(leader)
+        )
         return repair.Offer(
             self._me.cluster.epoch_id,
-            is_working=self.is_sound
-            and host.leader is not None
-            and Alarm.MAJORITY_ROLLBACK not in host.alarms,
+            is_working=self.is_sound and hears_leader and Alarm.MAJORITY_ROLLBACK not in host.alarms,
             announcement=announcement.raw if announcement else None,
             copies=tuple(path.parent == self._folder for path in copies),
         )

@@ -14,11 +14,13 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.machines.repair_summary import RepairSummary
+from lms_desktop.node.consensus.leadership import LeaderTracker
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.latest_values.store import ValueQuota, read_snapshot
 from lms_desktop.node.ledger.erasure import PurgeLookahead
+from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.identity import start_boot
-from lms_desktop.node.machine.runtime import SYSTEM_CLOCK
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock, Listeners
 from lms_desktop.node.recovery import installation
 from lms_desktop.node.recovery.archive import create_archive_folder
 from lms_desktop.node.recovery.pool import Pool, RepairError
@@ -128,6 +130,26 @@ def test_an_outsider_cannot_read_even_with_a_members_request_to_another_machine(
         read(school.machine_keys, bytes(32))
     with pytest.raises(PeerError):
         read(SigningKey.generate(), me.identity.curve.public)
+
+
+@async_test
+async def test_an_old_announcement_does_not_show_that_the_school_is_working(tmp_path: Path) -> None:
+    raft = Mock(leader=None, configuration=SimpleNamespace(voters=()))
+    leadership = LeaderTracker(raft, Clock(lambda: 0, lambda: 0), Listeners())
+    leadership.record_announcement(1, ())
+    host = Mock(alarms=AlarmRegistry(), leadership=leadership, leader=leadership.leader)
+    me = LocalMachine(tmp_path, start_boot(tmp_path), ClusterInfo(bytes(32), 1, 4, {}))
+    source = DataFolderSource(me, host, Mock(latest=None))
+    request = repair.GetOffer(KeySignature(bytes(32), bytes(64)), None)
+    assert host.leader == 1
+    host.transport.is_online.return_value = True
+    assert (await source.answer(request)).is_working
+
+    host.transport.is_online.return_value = False
+    assert not (await source.answer(request)).is_working
+
+    leadership.record_leader_contact()
+    assert (await source.answer(request)).is_working
 
 
 class PowerCutError(Exception):
