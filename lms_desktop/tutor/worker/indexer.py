@@ -8,7 +8,7 @@ import dataclasses
 import queue
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -338,7 +338,8 @@ class IndexerThread(threading.Thread):
             settled = frozenset(passage.document for passage in course_index.passages)
         else:
             settled = self._snapshots[course_id].settled if course_id in self._snapshots else frozenset()
-        self._snapshots[course_id] = IndexedCourse(
+        snapshots = dict(self._snapshots)  # other threads see the new snapshot and the evictions at once
+        snapshots[course_id] = IndexedCourse(
             course_index,
             classifier,
             is_text_indexed=stage > _Stage.EMBEDDING,
@@ -349,18 +350,20 @@ class IndexerThread(threading.Thread):
             settled=settled,
             is_reading=stage is _Stage.READING,
         )
-        for number in sorted(self._snapshots, key=lambda key: self._last_used.get(key, 0.0)):
-            if self._snapshot_bytes() <= MAX_SNAPSHOT_BYTES:
+        for number in sorted(snapshots, key=lambda key: self._last_used.get(key, 0.0)):
+            if _total_bytes(snapshots.values()) <= MAX_SNAPSHOT_BYTES:
                 break
             if number != course_id:
-                del self._snapshots[number]
+                del snapshots[number]
+        self._snapshots = snapshots
         self._on_snapshot()
 
-    def _snapshot_bytes(self) -> int:
-        """Return the memory used by all snapshots' arrays, counting the shared ones once."""
-        indexes = [snapshot.index for snapshot in self._snapshots.values()]
-        parts = {part for index in indexes for part in index.parts}
-        return sum(part.nbytes for part in parts) + sum(index.lexical.nbytes for index in indexes)
+
+def _total_bytes(snapshots: Iterable[IndexedCourse]) -> int:
+    """Return the memory used by the snapshots' arrays, counting the shared ones once."""
+    indexes = [snapshot.index for snapshot in snapshots]
+    parts = {part for index in indexes for part in index.parts}
+    return sum(part.nbytes for part in parts) + sum(index.lexical.nbytes for index in indexes)
 
 
 def _stage_of(progress: BuildProgress) -> _Stage:
