@@ -157,6 +157,7 @@ def python(tmp_path: Path) -> str:
     return str(prefix / "bin" / "python")
 
 
+@pytest.mark.slow
 @posix_only
 def test_the_lesson_does_not_wait_for_the_download_and_survives_its_failure(
     tmp_path: Path, python: str

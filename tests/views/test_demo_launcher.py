@@ -62,6 +62,7 @@ def test_launcher_can_close_during_school_creation(launcher: DemoLauncherWindow,
     assert launcher.closed.is_set()
 
 
+@pytest.mark.slow
 @pytest.mark.real_kdf
 def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
     launcher: DemoLauncherWindow, run: Runner
@@ -124,10 +125,16 @@ def test_launcher_fits_a_laptop_screen_during_the_download(launcher: DemoLaunche
     ("marker_file", "stop"),
     [
         ("A/machine", lambda pid: os.killpg(pid, signal.SIGINT)),
-        ("B/machine/link.json", lambda pid: os.killpg(pid, signal.SIGINT)),
-        ("B/machine/link.json", lambda pid: os.kill(pid, signal.SIGTERM)),
+        ("A/machine/link.json", lambda pid: os.killpg(pid, signal.SIGINT)),
+        ("A/machine/link.json", lambda pid: os.kill(pid, signal.SIGTERM)),
+        pytest.param("B/machine/link.json", lambda pid: os.kill(pid, signal.SIGTERM), marks=pytest.mark.slow),
     ],
-    ids=["Ctrl+C with no window yet", "Ctrl+C during seeding", "SIGTERM during seeding"],
+    ids=[
+        "Ctrl+C with no window yet",
+        "Ctrl+C during seeding",
+        "SIGTERM during seeding",
+        "SIGTERM while the other computers join",
+    ],
 )
 def test_a_signal_stops_all_demo_processes_and_cleans_up(
     tmp_path: Path, marker_file: str, stop: Callable[[int], None]

@@ -108,6 +108,7 @@ def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner
     assert not inspector.problems, format_problems(inspector)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("cluster", "tutor_host")
 def test_no_student_page_scrolls_sideways_at_double_size(school: DemoSchool, run: Runner) -> None:
     inspector = SidewaysInspector(TINY)

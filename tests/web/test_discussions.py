@@ -193,6 +193,7 @@ async def check_width(page: Page) -> None:
     assert await page.evaluate("document.documentElement.scrollWidth") <= WIDTH, "no sideways scrolling"
 
 
+@pytest.mark.slow
 @async_test
 async def test_a_student_takes_part_in_a_long_discussion_on_a_slow_phone(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path

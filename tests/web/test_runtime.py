@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from lms_desktop.client.home_access.pairing import offer_pairing
@@ -81,6 +82,7 @@ async def install_update(page: Page) -> bool:
     return bool(await asyncio.wait_for(page.evaluate(script), WAIT_S))
 
 
+@pytest.mark.slow
 @async_test
 async def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
