@@ -143,9 +143,9 @@ class LedgerSource:
         self._waiting.add_unreviewed(data, db, lambda name: self._manifest(name) is not None)
         unrecorded |= self._values.blobs | self._waiting.blobs
         files += sorted(unrecorded.difference(files))
-        files = self._without_freed(files, unrecorded)
+        unneeded, self._lost = self._classify_freed(files, unrecorded)
+        files = [name for name in files if name not in unneeded and name not in self._lost]
         self._files = files
-        self._lost: set[bytes] = set()
         self.missing = self._values.unreadable + self._waiting.unreadable
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())
         self.header = BackupHeader(
@@ -185,17 +185,18 @@ class LedgerSource:
                     return
                 yield entry
 
-    def _without_freed(self, files: list[bytes], unrecorded: set[bytes]) -> list[bytes]:
-        """Omit the files in year archives, except those that the node keeps.
+    def _classify_freed(self, files: list[bytes], unrecorded: set[bytes]) -> tuple[set[bytes], set[bytes]]:
+        """Return the freed files that nothing needs, and those that are needed but not on this machine.
 
-        The node may be deleting or attaching the others, so their presence on the disk means nothing.
+        The node may be deleting or attaching the former, so their presence on the disk means nothing. The
+        latter are usually in a year archive, as when a year was reopened, so they do not count as `missing`.
+        But a listing proves no such copy, and so the drive must keep any that it has.
         """
-        omitted = {name for name in files if is_freed(self._db, name)}
-        present = {name for name in omitted if self._manifest(name) is not None}
-        if present:
-            for needed in chain([unrecorded], iter_needed_files(self._db)):
-                omitted -= present.intersection(needed)
-        return [name for name in files if name not in omitted]
+        freed = {name for name in files if is_freed(self._db, name)}
+        unneeded = set(freed)
+        for needed in chain([unrecorded], iter_needed_files(self._db)) if freed else ():
+            unneeded.difference_update(needed)
+        return unneeded, {name for name in freed - unneeded if self._manifest(name) is None}
 
     def close(self) -> None:
         self._values.close()

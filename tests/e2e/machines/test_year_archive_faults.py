@@ -7,6 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.backup.folder import latest_backup, read_index
+from lms_desktop.backup.format import PartKind
+from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import ClientError, InvalidFileError
@@ -26,17 +29,24 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.protocol.local import ListOutbox, PutManifest
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
+from lms_desktop.school.year_archives import YearFilesFree, file_fingerprint
+from lms_desktop.school.year_files import list_published_files
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from tests.e2e.lab import Classroom, has_blob, submit_file
 from tests.e2e.machines.finished_year import WORK, read_work, teach_and_finish, wait_until_freed
 from tests.support.async_tests import async_test
+from tests.support.courses.course_items import add_material
 from tests.support.grades.terms import define_terms
 from tests.support.machines.drives import mounted_fat, needs_fat
 from tests.support.polling import eventually, until
 from tests.support.recovery.backups import back_up, repair_school
+from tests.support.recovery.drills import back_up_folder
 from tests.support.recovery.orphans import grading_row, session_at, wait_for_lost_changes
 from tests.support.recovery.waits import pass_wait
 from tests.support.recovery.year_archives import (
@@ -59,6 +69,14 @@ def write_work(folder: Path) -> Path:
     path = folder / "work.sb3"
     path.write_bytes(WORK)
     return path
+
+
+async def add_notes(room: Classroom, path: Path) -> bytes:
+    """Publish a file in a new course, and return its manifest hash."""
+    course_id = (await create_course(room.instructor, Course("Latin", "L-1", ""))).record_id
+    await add_material(room.instructor, course=course_id, content=Material("Notes"), paths=[path])
+    (row,) = await room.admin.query(list_published_files)
+    return row.manifest
 
 
 async def wait_until_caught_up(node: DemoNode, session: Session) -> None:
@@ -110,6 +128,30 @@ async def test_a_backup_ignores_the_remains_of_freed_files(classroom: Classroom,
     await admin.link.call(PutManifest(manifest.encode()))  # as when attaching is interrupted
     contents = (await back_up(admin, two_drives(tmp_path)[0])).contents
     assert (contents.files, contents.missing) == (0, 0)
+
+
+@async_test
+async def test_a_drive_keeps_the_last_copy_of_a_file_that_was_listed_under_another_year(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    admin = classroom.admin
+    (node,) = classroom.school.nodes
+    stick = tmp_path / "stick"
+    year_id = await start_year(classroom)
+    await finish_year(admin, year_id)
+    notes = await add_notes(classroom, write_work(tmp_path))
+    await admin.send(YearFilesFree(year_id, (file_fingerprint(notes),)), label="")
+    await pass_wait(admin)
+    now_ms = await admin.now_ms()
+    node.stop()
+    back_up_folder(node.data, stick, now_ms)
+    earlier = read_index(latest_backup(stick))
+    with closing(BlobStore(node.data / "blobs")) as store:
+        assert store.delete([notes], ())
+    back_up_folder(node.data, stick, now_ms + 1_000)
+    chunks = {part for part in earlier.all_parts if part.kind is PartKind.CHUNK}
+    assert chunks
+    assert chunks <= set(read_index(latest_backup(stick)).all_parts)
 
 
 @async_test
