@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtCore import QDateTime, Qt
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QRadioButton, QWidget
 
 from lms_desktop.client.connection.link import Link
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import repair_summary as texts
 from lms_desktop.client.machines.repair import Repair, RepairKeys, find_drives
 from lms_desktop.client.machines.repair_summary import RepairSummary
 from lms_desktop.i18n import _
 from lms_desktop.protocol.repair import History, RepairAction
-from lms_desktop.school.deadlines import load_zone
 from lms_desktop.views.widgets import dialogs
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -30,8 +28,8 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.composition import LineEdit
-from lms_desktop.views.widgets.date_field import DateField
 from lms_desktop.views.widgets.dialogs import Dialog, check_box, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -68,10 +66,6 @@ class RepairDialog(Dialog):
         self.username = named(LineEdit(), "repair.username", _("Administrator username"))
         self.passphrase = dialogs.secret_field("repair.passphrase", _("Administrator passphrase"))
         self.go_back = check_box("repair.go_back", _("&Go back to a date, and undo everything after it"))
-        self.until = DateField("repair.until", _("Date and time"), "UTC", _("ddd d MMM yyyy, HH:mm"))
-        self.until.setDateTime(QDateTime.currentDateTime())
-        self.until.setEnabled(False)
-        self.go_back.toggled.connect(self.until.setEnabled)
         choose = button(
             _("Add a &folder ..."),
             "repair.choose",
@@ -96,7 +90,7 @@ class RepairDialog(Dialog):
                 gap=12,
             ),
             hbox(choose, self._sources, stretch=1),
-            hbox(self.go_back, self.until),
+            self.go_back,
             gap=12,
         )
         return wrap_layout(layout)
@@ -154,8 +148,6 @@ class RepairDialog(Dialog):
         self.fit_to_content()
 
     async def _search(self) -> None:
-        if self.go_back.isChecked():
-            self.until.check()
         keys = RepairKeys(self.key.text(), self.username.text(), self.passphrase.text())
         self._repair = Repair.on_node(self._link, keys, await self._list_sources(), self._show_progress)
         self.key.setEchoMode(QLineEdit.EchoMode.Password)  # It has no typo, and its owner may walk away now.
@@ -168,7 +160,7 @@ class RepairDialog(Dialog):
         self._excluded.update(distrusted)
         histories = await self._repair.list_histories(self._excluded, goes_back=self.go_back.isChecked())
         if len(histories) == 1:
-            await self._prepare(histories[0])
+            await self._continue_with(histories[0])
         else:
             self.show_conflict(histories)
 
@@ -182,7 +174,7 @@ class RepairDialog(Dialog):
         async def proceed() -> None:
             for history, choice in choices.items():
                 if choice.isChecked():
-                    await self._prepare(history)
+                    await self._continue_with(history)
                     return
             self.show_conflict(histories)
             self.error_banner.set_message(_("Choose a version."), "danger")
@@ -190,12 +182,38 @@ class RepairDialog(Dialog):
         page = wrap_layout(vbox(Banner(_(texts.CONFLICT_WARNING), "warning"), *choices.values(), gap=12))
         self._show_page(page, _("&Continue"), proceed)
 
-    async def _prepare(self, history: History) -> None:
-        assert self._repair is not None
-        until_ms = None
+    async def _continue_with(self, history: History) -> None:
         if self.go_back.isChecked():
-            until = datetime.fromisoformat(self.until.dateTime().toString(Qt.DateFormat.ISODate))
-            until_ms = int(until.replace(second=0, tzinfo=load_zone(history.zone)).timestamp() * 1000)
+            self.show_date(history)
+        else:
+            await self._prepare(history)
+
+    def show_date(self, history: History) -> None:
+        """Ask for the time to go back to. The school's time zone is known only once a history is chosen."""
+        until = DueDateEdit("repair.until", _("Date and time"), history.zone, history.timestamp)
+        hint = _("Everything after this time is undone. Use the school's time zone ({zone}).")
+
+        async def proceed() -> None:
+            try:
+                until_ms = until.timestamp()
+            except InvalidInputError as error:
+                self._page.setEnabled(True)
+                self._back.setEnabled(True)
+                until.setFocus()
+                self.show_error(error)
+            else:
+                await self._prepare(history, until_ms)
+
+        layout = vbox(
+            label(texts.describe_history(history), wrap=True),
+            form_field(_("Date and time"), until, hint.format(zone=history.zone)),
+            gap=12,
+        )
+        self._show_page(wrap_layout(layout), _("&Continue"), proceed)
+        until.setFocus()
+
+    async def _prepare(self, history: History, until_ms: int | None = None) -> None:
+        assert self._repair is not None
         self.show_summary(await self._repair.prepare(history, until_ms))
 
     def show_summary(self, summary: RepairSummary) -> None:

@@ -1,18 +1,25 @@
 """What people are told during and after a repair."""
 
 from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
-from PySide6.QtCore import QTimer
+from PySide6.QtCore import QTime, QTimer
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.backup.format import PartKind
+from lms_desktop.client.machines.repair import Repair
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.repair import History
+from lms_desktop.views.machines.repair import RepairDialog
 from lms_desktop.views.submissions.sync_status import min_replica_count
+from lms_desktop.views.widgets.date_field import DateField
+from lms_desktop.views.widgets.notifications import Notifier
 from tests.e2e.lab import create_classroom, submit_file
 from tests.support.machines.drives import show_as_removable
 from tests.support.people.kits import print_kit
@@ -32,6 +39,38 @@ def test_copies_on_former_storage_computers_are_not_counted(run: Runner) -> None
         SimpleNamespace(machine=3, active=True, storage_node=False),
     ]
     assert run(min_replica_count(session, outbox, SimpleNamespace(guest=False))) == 2
+
+
+def test_the_time_to_go_back_to_is_suggested_and_read_in_the_schools_time_zone(
+    qtbot, run: Runner, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    last_ms = int(datetime(2026, 3, 2, 9, 30, 45, tzinfo=UTC).timestamp()) * 1000
+    history = History(9, bytes(32), last_ms, 1, 2, "A", True, 0, 0, "Pacific/Auckland")
+    job = AsyncMock()
+    job.list_histories.return_value = (history,)
+    monkeypatch.setattr(Repair, "on_node", lambda *_arguments: job)
+    monkeypatch.setattr(RepairDialog, "show_summary", lambda _dialog, _summary: None)
+    window = QWidget()
+    qtbot.addWidget(window)
+    dialog = RepairDialog(window, AsyncMock(), Notifier(window))
+
+    def submit() -> None:
+        dialog.submit()
+        run.until(lambda: not dialog.tasks.is_running("work"))
+
+    dialog.go_back.setChecked(True)
+    submit()
+    until = dialog.findChild(DateField, "repair.until")
+    assert until.time() == QTime(22, 30)
+    submit()
+    job.prepare.assert_awaited_with(history, last_ms)
+    until.setText("yesterday")
+    submit()
+    assert "not a valid date" in dialog.error_banner.text()
+    assert until.isEnabled()
+    until.setText("2026-03-02 21:30")
+    submit()
+    job.prepare.assert_awaited_with(history, last_ms - 3_645_000)
 
 
 def test_repair_with_a_waiting_kit_says_what_it_needs_and_whose_files_were_lost(
