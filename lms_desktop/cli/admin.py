@@ -48,7 +48,7 @@ from lms_desktop.client.connection.node_client import NodeClient, is_listening
 from lms_desktop.client.errors import ClientError, NodeUnreachableError
 from lms_desktop.client.files.user_folder import open_user_folder
 from lms_desktop.client.machines.backup import summarize_contents
-from lms_desktop.client.machines.backup_trial import TrialReport
+from lms_desktop.client.machines.backup_trial import PROBLEMS_ADVICE, TrialReport
 from lms_desktop.client.machines.setup import SetupStatus, join_school
 from lms_desktop.client.people.recovery_kit import prepare_appointment
 from lms_desktop.errors import Text, as_text, decode_line, translatable
@@ -389,7 +389,7 @@ def _test(options: argparse.Namespace, _progress: ProgressCallback) -> TrialRepo
     report = run_trial(path, getpass.getpass(_("Recovery key: ")), options.temp, print)
     print(report.summary, *report.problems, sep="\n")
     if report.problems:
-        raise BackupError(_("The test found problems. Make a new backup on a storage computer, and test it."))
+        raise BackupError(_(PROBLEMS_ADVICE))
     print(translatable("{name} is intact.", name=path.name))
     return report
 

@@ -17,11 +17,16 @@ import msgspec
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.people.recovery_kit import parse_recovery_key
 from lms_desktop.errors import Text
-from lms_desktop.i18n import _, current_language
+from lms_desktop.i18n import N_, _, current_language
 from lms_desktop.system import filesystem
 from lms_desktop.system.subprocesses import start_subprocess, subprocess_command
 
 TRIAL_FOLDER: Final = "backup-test"
+PROBLEMS_ADVICE: Final = N_(
+    "The test found problems. Make a new backup on a storage computer, and test it. If a file is still "
+    "missing, more backups cannot bring it back: repair the school with your other drives, or ask its author "
+    "for a copy."
+)
 _folder_lock = threading.Lock()
 
 

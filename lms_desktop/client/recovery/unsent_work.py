@@ -275,7 +275,7 @@ class UnsentWork:
         if session.person.role is Role.STUDENT:
             why = _(
                 "Your submission is recorded, but its files were lost. Keep your own copy and tell your "
-                "instructor. To send the same files again, unsubmit it first."
+                "instructor, who may ask you to submit it again."
             )
             rows = await session.query(
                 list_student_submissions, session.person.number, (), scope=CURRENT_COURSES

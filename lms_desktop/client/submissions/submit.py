@@ -41,7 +41,7 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission, decry
 from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import GetEnvelope, ItemState, OutboxItem
+from lms_desktop.protocol.local import GetEnvelope, IsBlobLost, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, RequiredFile
 from lms_desktop.school.deadlines import MINUTE
@@ -244,11 +244,18 @@ async def prepare_submission(
     if not files and rejected:
         raise rejected[0]
     # Until the student has answered, a folder may be counted together with the one that it replaces.
-    return (
-        dataclasses.replace(prepared, files=tuple(files))
-        if prepared.ambiguous
-        else _with_files(files, prepared)
-    )
+    if prepared.ambiguous:
+        return dataclasses.replace(prepared, files=tuple(files))
+    return await _allow_replacing_lost_files(session, _with_files(files, prepared))
+
+
+async def _allow_replacing_lost_files(session: Session, prepared: PreparedSubmission) -> PreparedSubmission:
+    """Stop counting a selection as unchanged if the school has lost the files of the previous version."""
+    if prepared.previous is not None and prepared.is_unchanged:
+        with contextlib.suppress(NodeRequestError):  # A gateway does not answer this.
+            if await session.link.call(IsBlobLost(prepared.previous.manifest)):
+                return dataclasses.replace(prepared, previous_files=())
+    return prepared
 
 
 async def compare_with_assignment(

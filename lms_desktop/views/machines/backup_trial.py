@@ -8,7 +8,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.machines.backup_trial import TrialReport, try_backup
+from lms_desktop.client.machines.backup_trial import PROBLEMS_ADVICE, TrialReport, try_backup
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, label, named, relabel
@@ -60,7 +60,7 @@ class BackupTrialDialog(Dialog):
             return
         self._key.clear()
         if outcome.problems:
-            advice = _("The test found problems. Make a new backup on a storage computer, and test it.")
+            advice = _(PROBLEMS_ADVICE)
             self._result.set_message(f"{outcome.summary} {advice}", "warning")
             self._problems.setPlainText("\n".join(outcome.problems))
             self._problems.show()

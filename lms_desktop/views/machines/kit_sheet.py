@@ -56,7 +56,7 @@ class RecoveryKitDialog(Dialog):
             "If you printed or saved the key, its last two groups are enough. If you wrote it down, type all "
             "of it. The key above is hidden while you type."
         )
-        hint += " " + _("Set-up continues as soon as it matches.")
+        hint += " " + _("This window closes as soon as it matches.")
         self.add(
             label(advice, wrap=True),
             reserve_space(key),

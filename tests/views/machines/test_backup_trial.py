@@ -45,6 +45,7 @@ def test_trial_passes_a_good_stick_and_names_a_lost_file(
         ines.type("backup_trial.key", key)
         ines.press("backup_trial.ok", settle=False)
         ines.wait_for_text("The test found problems")
+        assert "cannot bring it back" in ines.visible_text(ines.dialog("backup_trial"))
         assert "Mia" in ines.find("backup_trial.problems").toPlainText()
         assert not list(tmp_path.rglob(TRIAL_FOLDER))
         ines.close()

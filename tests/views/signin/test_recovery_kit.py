@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtPrintSupport import QPrintDialog
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QFileDialog, QWidget
+from PySide6.QtWidgets import QFileDialog, QLabel, QWidget
 
 from lms_desktop.client.files.printouts import RecoveryKitText
 from lms_desktop.client.files.secret_files import list_secret_files
@@ -46,6 +46,10 @@ def test_handwritten_copy_is_checked_in_full_and_nothing_is_saved(
     assert not key.isVisible()
     assert is_accepted(dialog, run, KEY.lower())
     assert not list(tmp_path.rglob("*.pdf"))
+
+
+def test_the_wording_also_fits_a_replacement_kit(dialog: RecoveryKitDialog) -> None:
+    assert not any("Set-up" in each.text() for each in dialog.findChildren(QLabel))
 
 
 def test_typing_continues_only_when_the_whole_key_matches(dialog: RecoveryKitDialog, run: Runner) -> None:
