@@ -22,6 +22,7 @@ from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.data_dir import reject_network_path, reject_roaming_path
 from lms_desktop.node.machine.preflight import require_usable_folder
+from lms_desktop.node.recovery.archive import list_set_aside
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.migrations import connect_read_only
 from lms_desktop.node.upgrade import check_versions
@@ -32,7 +33,6 @@ from lms_desktop.system.filesystem import is_exposed
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 
 LOW_DISK_BYTES = 5_000_000_000
-QUARANTINE_PATTERNS = ("*.damaged-*", "segments/*.damaged-*", "blobs/*.damaged-*", "evidence-*", "before-*")
 MAX_NAMES_SHOWN = 5
 PRIVATE_FILES = (identity.KEY_FILE, "school.json", LEDGER_FILE, "outbox.db")
 CONNECT_TIMEOUT_S = 3.0
@@ -119,9 +119,9 @@ def _check_disk_space(data_dir: Path) -> Finding:
 
 
 def _check_quarantine(data_dir: Path) -> list[Finding]:
-    """Report files that the node has quarantined. It never deletes them itself."""
+    """Report files that the node has set aside, and that have not expired yet."""
     try:
-        quarantined = sorted(path for pattern in QUARANTINE_PATTERNS for path in data_dir.glob(pattern))
+        quarantined = list_set_aside(data_dir)
         size = sum(part.stat().st_size for path in quarantined for part in (path, *path.rglob("*")))
     except OSError:
         return []  # no permission, which is reported separately

@@ -33,6 +33,7 @@ from lms_desktop.node.purge_cleaner import PurgeCleaner
 from lms_desktop.node.query_service import QueryService
 from lms_desktop.node.receipts.claimer import ReceiptClaimer
 from lms_desktop.node.receipts.service import ReceiptService
+from lms_desktop.node.recovery.expiry import CopyExpirer
 from lms_desktop.node.scheduled_publisher import ScheduledPublisher
 from lms_desktop.node.tentative_reads import TentativeReads
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -112,6 +113,7 @@ class AppService:
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
+        self._expirer = CopyExpirer(me, host.ledger, policy.is_settled)
         self._sweeper = FreedFileSweeper(
             db, store, policy, self._exempt_from_sweep, self._rescan_blobs, waits.may_delete_freed
         )
@@ -147,6 +149,7 @@ class AppService:
         self._handoff.start()
         self.latest_values.start()
         self._purge_cleaner.start()
+        self._expirer.start()
         self._waits.start()
         self._sweeper.start()
         self._receipt_claimer.start()
@@ -155,6 +158,7 @@ class AppService:
         """Stop all components. Pending work resumes at the next boot."""
         self._tentative.close()
         await self._queries.close()
+        await self._expirer.close()
         await self._waits.close()
         await self._sweeper.close()
         await self._orphans.close()

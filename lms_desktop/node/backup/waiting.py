@@ -18,9 +18,9 @@ from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.ledger.view import LedgerView
 from lms_desktop.node.outbox import orphan_status, outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
-from lms_desktop.node.outbox.orphan_reader import read_orphans, read_submissions
+from lms_desktop.node.outbox.orphan_reader import OnDamage, read_orphans, read_submissions
 from lms_desktop.node.storage import database
-from lms_desktop.node.transport.cluster_file import load_cluster_info
+from lms_desktop.node.transport.cluster_file import ClusterInfo, load_cluster_info
 from lms_desktop.school.audit.audit import list_last_erasures
 from lms_desktop.school.messages.threads import ThreadPost, get_thread
 from lms_desktop.school.people.people import active_signing_key
@@ -80,7 +80,8 @@ class WaitingSnapshot:
         An archive also names files that this machine never had. Those do not make a backup incomplete.
         """
         try:
-            for change in _read_unreviewed(data, db):
+            cluster = load_cluster_info(data)
+            for change in read_unreviewed(data, cluster, db) if cluster is not None else ():
                 self._changes.setdefault(change.envelope, change)
                 self.blobs.update(filter(has_blob, referenced_blobs(Envelope.parse(change.envelope))))
         except (NodeError, OSError, sqlite3.Error):
@@ -96,11 +97,11 @@ class WaitingSnapshot:
             yield encode(BackedUpChanges(self._index, self._head, changes))
 
 
-def _read_unreviewed(data: Path, db: sqlite3.Connection) -> Iterator[BackedUpChange]:
-    cluster = load_cluster_info(data)
-    if cluster is None:
-        return
-    orphans = read_orphans(data, cluster)
+def read_unreviewed(
+    data: Path, cluster: ClusterInfo, db: sqlite3.Connection, on_damage: OnDamage = lambda _damage: None
+) -> Iterator[BackedUpChange]:
+    """Yield the archived changes that the tables `db` neither have nor have erased. See `read_orphans`."""
+    orphans = read_orphans(data, cluster, on_damage)
     sessions = {(orphan.author, orphan.client_session) for orphan in orphans}
     for orphan in orphans:
         details = orphan.details
@@ -117,7 +118,7 @@ def _read_unreviewed(data: Path, db: sqlite3.Connection) -> Iterator[BackedUpCha
         )
         if not (has_lost_copy or is_erased or orphan_status.is_resolved(db, envelope)):
             yield BackedUpChange(envelope.raw, details.timestamp, details.first_new_person)
-    for submission in read_submissions(data, cluster):
+    for submission in read_submissions(data, cluster, on_damage):
         is_erased = orphan_status.is_erased_since(db, (submission.student,), submission.timestamp)
         if not (is_erased or orphan_status.is_submission_recorded(db, submission.key)):
             yield BackedUpChange(

@@ -104,7 +104,7 @@ class Outbox:
         is_steady_for: Callable[[int], bool] = lambda _period_ms: True,
         trace: TraceHook = no_trace,
     ) -> "Outbox":
-        """Open or create `outbox.db` in `folder`. A corrupt database is quarantined, never deleted."""
+        """Open or create `outbox.db` in `folder`. A corrupt database is quarantined."""
         path = folder / outbox_db.FILE_NAME
         try:
             return cls(outbox_db.connect(path), path, None, now_ms, is_steady_for, trace)

@@ -7,4 +7,5 @@
   begins a new epoch (`installation`), which keeps the new history apart from any abandoned one.
 - `unproven`: finds work and erasures in the entries that a repair does not continue.
 - `notices`, `archive`: tell the other machines about a new epoch, and set their old data aside.
+- `expiry`: deletes the data that was set aside, which erasures cannot reach.
 """

@@ -1,11 +1,12 @@
 """Archives a node's data before it rejoins the cluster, rebuilds, or follows into a new epoch.
 
-A running node only writes a marker file. The archiving is the first thing that the next boot does. Nothing is
-deleted: the data moves to a `before-<date>` folder.
+A running node only writes a marker file. The archiving is the first thing that the next boot does. The data
+moves to a `before-<date>` folder, and stays there until `expiry` deletes it.
 """
 
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -28,7 +29,14 @@ from lms_desktop.trust.hashes import hash_provisioning_file
 MARKER_FILE: Final = "archive-pending"
 RESYNC_FOLDER: Final = "resync"
 ARCHIVE_PREFIX: Final = "before"
+EVIDENCE_PREFIX: Final = "evidence"
 REJOIN_PERMIT_FILE: Final = "rejoin-permit"
+_SET_ASIDE_PATTERNS: Final = (
+    f"{ARCHIVE_PREFIX}-*",
+    f"{EVIDENCE_PREFIX}-*",
+    "*.damaged-*",
+    *(f"{name}/*.damaged-*" for name in (SEGMENTS_DIR, HANDOFF_DIR, "blobs")),
+)
 _log = logging.getLogger(__name__)
 
 
@@ -161,6 +169,19 @@ def count_unsynced_work(folder: Path) -> int:
 def archive_folders(folder: Path) -> list[Path]:
     """Return the archive folders, newest first."""
     return sorted(folder.glob(f"{ARCHIVE_PREFIX}-*"), reverse=True)
+
+
+def list_set_aside(folder: Path) -> list[Path]:
+    """Return the archive folders, divergence reports and quarantined files, sorted by name."""
+    return sorted(path for pattern in _SET_ASIDE_PATTERNS for path in folder.glob(pattern))
+
+
+def is_of_another_school(folder: Path, cluster_id: bytes | None) -> bool:
+    """Return whether a data folder or an archive is known to belong to another school."""
+    with suppress(NodeError):
+        former = cluster_file.load_cluster_info(folder)
+        return former is not None and former.cluster_id != cluster_id
+    return False
 
 
 def _outbox_files(folder: Path) -> list[str]:

@@ -23,7 +23,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
-from lms_desktop.node.recovery.archive import schedule_resync
+from lms_desktop.node.recovery.archive import EVIDENCE_PREFIX, schedule_resync
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.protocol.alarms import Alarm, Capability
@@ -164,10 +164,10 @@ def save_evidence(folder: Path, report: dict[str, Any], clock: Clock = SYSTEM_CL
     Raises:
         OSError: The data folder cannot be read or written.
     """
-    existing = {path: _read_report(path) for path in sorted(folder.glob("evidence-*"))}
+    existing = {path: _read_report(path) for path in sorted(folder.glob(f"{EVIDENCE_PREFIX}-*"))}
     if any(_deduplication_key(saved) == _deduplication_key(report) for saved in existing.values()):
         return
-    target = unique_timestamped_path(folder / "evidence", clock)
+    target = unique_timestamped_path(folder / EVIDENCE_PREFIX, clock)
     target.mkdir(mode=0o700)
     filesystem.write_atomically(target / REPORT_FILE, json.dumps(report, indent=1).encode("ascii"), 0o600)
     first = next(

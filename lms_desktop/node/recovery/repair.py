@@ -63,6 +63,8 @@ from lms_desktop.wire import decode, encode
 
 OFFER_TIMEOUT_S: Final = 4.0
 READ_TIMEOUT_S: Final = 30.0
+MAX_DURATION_S: Final = 7 * 24 * 3600.0
+"""An app that crashes never cancels its repair, whose copy of the data would then miss later erasures."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,10 +96,17 @@ class RepairSite:
 class RepairService:
     """Runs one repair at a time. `locate` describes this machine, or raises if it may not repair."""
 
-    def __init__(self, locate: Callable[[bytes], RepairSite], restart_node: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        locate: Callable[[bytes], RepairSite],
+        restart_node: Callable[[], None],
+        max_duration_s: float = MAX_DURATION_S,
+    ) -> None:
         self._locate = locate
         self._restart_node = restart_node
+        self._max_duration_s = max_duration_s
         self._job: _Repair | None = None
+        self._timeout: asyncio.Task[None] | None = None
         self._lock = asyncio.Lock()
 
     async def handle(self, request: repair.RepairRequest[Any]) -> Any:
@@ -127,8 +136,14 @@ class RepairService:
         async with self._lock:
             await self.close()
             self._job = _Repair(self._locate(request.cluster_id), request)
+            self._timeout = asyncio.create_task(self._abandon_later())
             await self._job.open()
             return self._job.site.info
+
+    async def _abandon_later(self) -> None:
+        await asyncio.sleep(self._max_duration_s)
+        async with self._lock:
+            await self.close()
 
     def _require_job(self, request: repair.RepairRequest[Any]) -> "_Repair":
         if self._job is None or self._job.token != request.token:
@@ -139,6 +154,8 @@ class RepairService:
         """Abandon the repair, unless it has been finished."""
         job = self._job
         self._job = None
+        if self._timeout is not None and self._timeout is not asyncio.current_task():
+            self._timeout.cancel()
         if job is not None:
             await job.close()
 

@@ -14,8 +14,8 @@ import msgspec
 
 from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.errors import NodeError, PeerError
-from lms_desktop.node.recovery.archive import archive_folders
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.recovery.archive import archive_folders, is_of_another_school
 from lms_desktop.node.recovery.rollback_check import load_announcement
 from lms_desktop.node.replication.learner import ReplicationServer
 from lms_desktop.node.storage import segment_format
@@ -26,7 +26,7 @@ from lms_desktop.node.storage.salvage import readable_rows
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore
-from lms_desktop.node.transport.cluster_file import LocalMachine, load_cluster_info
+from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol import repair
 from lms_desktop.protocol.alarms import Alarm, Capability
@@ -62,18 +62,11 @@ def last_known_tables(folder: Path, host: RaftHost) -> Iterator[sqlite3.Connecti
     if not host.applied:
         archived = (archive / LEDGER_FILE for archive in archive_folders(folder))
         for path in (*list_quarantined(folder / LEDGER_FILE), *archived):
-            if path.exists() and not _is_of_another_school(path.parent, host.ledger.cluster_id):
+            if path.exists() and not is_of_another_school(path.parent, host.ledger.cluster_id):
                 with connect_read_only(path) as db:
                     yield db
                 return
     yield host.ledger.db
-
-
-def _is_of_another_school(folder: Path, cluster_id: bytes | None) -> bool:
-    with suppress(NodeError):
-        former = load_cluster_info(folder)
-        return former is not None and former.cluster_id != cluster_id
-    return False
 
 
 def authorise_reader(db: sqlite3.Connection, me: LocalMachine, request: repair.SourceRequest[Any]) -> None:
@@ -162,7 +155,7 @@ class DataFolderSource:
         return [
             path
             for folder in (self._folder, *archive_folders(self._folder))
-            if not _is_of_another_school(folder, self._me.cluster.cluster_id)
+            if not is_of_another_school(folder, self._me.cluster.cluster_id)
             for pattern in (SEGMENTS_DIR, LEDGER_FILE, f"{LEDGER_FILE}.damaged-*[0-9]")
             for path in sorted(folder.glob(pattern), reverse=True)
         ][: repair.MAX_LOG_COPIES]

@@ -1,5 +1,6 @@
 """What a repair does with work that is not in the log: autosaves, waiting changes and damaged records."""
 
+import json
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -21,10 +22,13 @@ from lms_desktop.client.recovery.rejected_changes import can_resend
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.recovery.unsent_work import UnsentItem, UnsentWork, save_copies
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import prepare_submission
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.recovery.archive import archive_folders
+from lms_desktop.node.recovery.expiry import AGES_FILE, KEPT_DAYS
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import ItemState, ListOrphans
 from lms_desktop.school.audit.audit import list_erasable_entries, list_last_erasures
@@ -200,6 +204,26 @@ async def test_graded_work_without_its_files_is_listed_without_a_warning(two: Dr
     (item,) = await list_unsent(teacher)
     assert (item.who, item.what, item.status) == ("Mia Larsen", "Week 3", "Files missing")
     assert await UnsentWork(teacher).load_warning() == ""
+
+    student = await session_at(two.school, node, "mia")
+    (item,) = await list_unsent(student)
+    assert "unsubmit" not in item.why
+    same_files = [two.school.folder / "work.sb3"]
+    same_files[0].write_bytes(two.weeks[2].content)
+    prepared = await prepare_submission(student, assignment=two.weeks[2].assignment, paths=same_files)
+    assert not prepared.is_unchanged
+
+
+@async_test
+async def test_a_running_node_deletes_its_archive_when_that_expires(two: Drill) -> None:
+    (node,) = await two.turn_on("B")
+    await repair_school(node.link, two.kit, two.sticks[1], lost="A")
+    await settle(node)
+    node.stop()
+    (archive,) = archive_folders(node.data)
+    (node.data / AGES_FILE).write_text(json.dumps({"day": 0, "counts": {archive.name: KEPT_DAYS}}))
+    await node.restart()
+    await eventually(lambda: not archive.exists())
 
 
 @async_test

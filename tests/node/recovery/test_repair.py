@@ -51,6 +51,7 @@ from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.node.log_builder import Author, LedgerReplica, LogBuilder
 from tests.support.async_tests import async_test
+from tests.support.polling import eventually
 
 TOKEN = bytes(32)
 
@@ -111,6 +112,17 @@ async def test_only_a_current_administrator_can_finish(tmp_path: Path, attack: s
     with pytest.raises(RepairError, match="needs the recovery kit"):
         await repair_as(tmp_path, school, "boss", boss, member, b"x" * 32 if attack == "replayed" else TOKEN)
     assert not (tmp_path / installation.STAGING_FOLDER).exists()
+
+
+@async_test
+async def test_a_repair_that_its_app_abandoned_leaves_no_copy_of_the_data(tmp_path: Path) -> None:
+    identity = start_boot(tmp_path)
+    site = RepairSite(tmp_path, identity, identity.describe())
+    service = RepairService(lambda _school: site, lambda: None, max_duration_s=0.01)
+    await service.handle(repair.StartRepair(TOKEN, bytes(32)))
+    await eventually(lambda: not (tmp_path / installation.STAGING_FOLDER).exists())
+    with pytest.raises(RepairError, match="interrupted"):
+        await service.handle(repair.ListHistories(TOKEN, ()))
 
 
 def test_an_outsider_cannot_read_even_with_a_members_request_to_another_machine(tmp_path: Path) -> None:

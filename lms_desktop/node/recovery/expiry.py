@@ -1,0 +1,160 @@
+"""Deletes the copies of the school's data that this machine has set aside (ADR 0012).
+
+Archives (`before-*`), quarantined databases and divergence reports are never written again, so a later
+erasure cannot change them. They expire instead, as old backups do. A copy that may hold the last of someone's
+work is kept much longer than one that only duplicates the log.
+
+Ages are counted, and never calculated from dates, because one wrong clock would make a new copy look years
+old. A day counts if this machine is in step with the school and the log has an entry from that day. Nothing
+expires during a recovery, and losing the counts only keeps the copies longer.
+"""
+
+import asyncio
+import logging
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from lms_desktop.node.backup.waiting import read_unreviewed
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.recovery.archive import (
+    EVIDENCE_PREFIX,
+    archive_folders,
+    is_of_another_school,
+    list_set_aside,
+)
+from lms_desktop.node.recovery.installation import STAGING_FOLDER
+from lms_desktop.node.storage import database
+from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
+from lms_desktop.protocol.local import ArchiveDamage
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.system import filesystem
+
+KEPT_DAYS: Final = 30
+"""A repair can be undone for this long."""
+KEPT_DAYS_WITH_WORK: Final = 200
+"""About a school year."""
+AGES_FILE: Final = "set-aside.json"
+CHECK_INTERVAL_S: Final = 5.0
+_DELETING_FOLDER: Final = "expired"
+_log = logging.getLogger(__name__)
+
+
+class _Ages(msgspec.Struct):
+    """The days that have been counted for each copy, and the number of the last of them."""
+
+    day: int = 0
+    counts: dict[str, int] = {}
+
+
+class CopyExpirer:
+    """The background task that calls `expire_copies` once a day, while `is_settled` returns True."""
+
+    def __init__(self, me: LocalMachine, ledger: Ledger, is_settled: Callable[[], bool]) -> None:
+        self._me = me
+        self._ledger = ledger
+        self._is_settled = is_settled
+        self._task: asyncio.Task[None] | None = None
+
+    def start(self) -> None:
+        self._task = asyncio.create_task(self._run())
+
+    async def close(self) -> None:
+        await cancel_and_wait(self._task)
+
+    async def _run(self) -> None:
+        last_day = None
+        while True:
+            await asyncio.sleep(seconds_to_next_tick(CHECK_INTERVAL_S))
+            day = self._ledger.timestamp // DAY
+            try:
+                if day != last_day and self._is_settled():
+                    last_day = day
+                    await asyncio.to_thread(expire_copies, self._me.folder, self._me.cluster, day)
+            except (NodeError, OSError, sqlite3.Error):
+                _log.exception("could not delete expired copies of the data; will retry tomorrow")
+
+
+def expire_copies(folder: Path, cluster: ClusterInfo, day: int) -> None:
+    """Count a day, unless it was the last to be counted, and delete the copies that are old enough.
+
+    Args:
+        folder: The data folder of a machine that is in step with its school.
+        day: The number of days from 1970 to the log's last entry.
+
+    Raises:
+        NodeError, OSError, sqlite3.Error: The data folder cannot be read or written.
+    """
+    filesystem.remove_folder(folder / _DELETING_FOLDER, ignore_errors=True)  # left by a power cut
+    ages = _count_day(folder, cluster, day)
+    due = [path for path, age in ages.items() if age >= KEPT_DAYS]
+    # The archives are judged together, because a lost change can depend on one in another archive.
+    archives = archive_folders(folder)
+    has_work = any(path in archives for path in due) and _archives_may_have_work(folder, cluster)
+    for path in due:
+        may_have_work = has_work if path in archives else not _has_only_log(path)
+        is_repairing = (folder / STAGING_FOLDER).exists()
+        if not is_repairing and (not may_have_work or ages[path] >= KEPT_DAYS_WITH_WORK):
+            _delete(folder, path)
+
+
+def _count_day(folder: Path, cluster: ClusterInfo, day: int) -> dict[Path, int]:
+    """Return the age of each copy, in the order of their names, which is oldest first.
+
+    Another school's archive has no age. This school's erasures do not apply to it, and it may be the last.
+    """
+    foreign = [path for path in archive_folders(folder) if is_of_another_school(path, cluster.cluster_id)]
+    paths = [path for path in list_set_aside(folder) if path not in foreign]
+    saved = _Ages()
+    with suppress(FileNotFoundError, msgspec.DecodeError):
+        saved = msgspec.json.decode(filesystem.read(folder / AGES_FILE), type=_Ages)
+    keys = {path: _key_of(folder, path) for path in paths}
+    step = 0 if day == saved.day else 1
+    counts = {key: saved.counts[key] + step if key in saved.counts else 0 for key in keys.values()}
+    if counts != saved.counts:
+        filesystem.write_atomically(folder / AGES_FILE, msgspec.json.encode(_Ages(day, counts)), 0o600)
+    return {path: counts[key] for path, key in keys.items()}
+
+
+def _key_of(folder: Path, path: Path) -> str:
+    """Identify a copy. Later repairs add to the folders of changes from backups, which restarts their age."""
+    name = path.relative_to(folder).as_posix()
+    outbox = path / outbox_db.FILE_NAME
+    if name.startswith(outbox_db.FROM_BACKUPS_FOLDER) and outbox.exists():
+        return f"{name}@{outbox.stat().st_mtime_ns}"
+    return name
+
+
+def _has_only_log(path: Path) -> bool:
+    """Other damaged files, such as an outbox, may have work that never reached the log."""
+    return database.LEDGER_FILE in path.name or path.name.startswith(EVIDENCE_PREFIX)
+
+
+def _archives_may_have_work(folder: Path, cluster: ClusterInfo) -> bool:
+    """Return whether an archive has a change that awaits review, or cannot be read."""
+    damage: list[ArchiveDamage] = []
+    with_every_epoch = replace(cluster, epoch=MAX_NUMBER)
+    with closing(database.connect_reader(folder / database.LEDGER_FILE)) as db:
+        has_unreviewed = any(read_unreviewed(folder, with_every_epoch, db, damage.append))
+    has_damaged_outbox = any(
+        database.list_quarantined(archive / outbox_db.FILE_NAME) for archive in archive_folders(folder)
+    )
+    return has_unreviewed or bool(damage) or has_damaged_outbox
+
+
+def _delete(folder: Path, path: Path) -> None:
+    """Move the copy away first, because a half-deleted archive would be reported as damaged work."""
+    deleting = folder / _DELETING_FOLDER
+    deleting.mkdir(mode=0o700, exist_ok=True)
+    filesystem.replace(path, deleting / path.name)
+    filesystem.remove_folder(deleting)
+    _log.info("deleted %s, which had expired", path.name)
