@@ -2,7 +2,7 @@
 
 Archives (`before-*`), quarantined databases and divergence reports are never written again, so a later
 erasure cannot change them. They expire instead, as old backups do. A copy that may hold the last of someone's
-work is kept much longer than one that only duplicates the log.
+work does not expire, because only an erasure may destroy work.
 
 Ages are counted, and never calculated from dates, because one wrong clock would make a new copy look years
 old. A day counts if this machine is in step with the school and the log has an entry from that day. Nothing
@@ -41,8 +41,6 @@ from lms_desktop.system import filesystem
 
 KEPT_DAYS: Final = 30
 """A repair can be undone for this long."""
-KEPT_DAYS_WITH_WORK: Final = 200
-"""About a school year."""
 AGES_FILE: Final = "set-aside.json"
 CHECK_INTERVAL_S: Final = 5.0
 _DELETING_FOLDER: Final = "expired"
@@ -103,7 +101,7 @@ def expire_copies(folder: Path, cluster: ClusterInfo, day: int) -> None:
     for path in due:
         may_have_work = has_work if path in archives else not _has_only_log(path)
         is_repairing = (folder / STAGING_FOLDER).exists()
-        if not is_repairing and (not may_have_work or ages[path] >= KEPT_DAYS_WITH_WORK):
+        if not is_repairing and not may_have_work:
             _delete(folder, path)
 
 

@@ -11,7 +11,7 @@ import pytest
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.recovery.archive import create_archive_folder, list_set_aside
-from lms_desktop.node.recovery.expiry import AGES_FILE, KEPT_DAYS, KEPT_DAYS_WITH_WORK, expire_copies
+from lms_desktop.node.recovery.expiry import AGES_FILE, KEPT_DAYS, expire_copies
 from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, save_cluster_info
@@ -91,23 +91,21 @@ def test_unsent_work_keeps_the_archives_until_it_has_arrived(machine: Machine, e
     without_work = machine.archive()
     machine.publish("Lost")
     with_work = machine.archive(epoch)
-    machine.skip(KEPT_DAYS + 2)
+    machine.skip(10_000)
     assert list_set_aside(machine.folder) == [without_work, with_work]
     machine.store(machine.folder)
     machine.run_for(1)
     assert not list_set_aside(machine.folder)
 
 
-def test_what_cannot_be_read_is_kept_for_a_school_year(machine: Machine) -> None:
+def test_what_cannot_be_read_never_expires(machine: Machine) -> None:
     (machine.archive() / LEDGER_FILE).write_text("Private")
     for name in ("outbox.db", "values-1.db", "handoff/outbox.db", "blobs/small.db"):
         path = machine.folder / f"{name}.damaged-20270101-120000"
         path.parent.mkdir(exist_ok=True)
         path.write_text("Private")
-    machine.skip(KEPT_DAYS_WITH_WORK)
+    machine.skip(10_000)
     assert len(list_set_aside(machine.folder)) == 5
-    machine.run_for(1)
-    assert not machine.has_on_disk(b"Private")
 
 
 def test_restarts_and_jumps_of_the_clock_do_not_shorten_the_period(machine: Machine) -> None:
@@ -128,7 +126,7 @@ def test_nothing_is_deleted_during_a_repair_or_from_another_school(machine: Mach
     machine.run_for(KEPT_DAYS + 1)
     assert own.exists()
     (machine.folder / STAGING_FOLDER).rmdir()
-    machine.skip(KEPT_DAYS_WITH_WORK)
+    machine.skip(10_000)
     assert list_set_aside(machine.folder) == [foreign]
 
 
