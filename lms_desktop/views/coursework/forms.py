@@ -384,9 +384,11 @@ class QuizSettingsForm(SettingsFields):
         if self.is_on_paper and self._was_readable:
             return format_readable_warning(), "warning"
         if self.is_on_paper:
-            return _(
-                "Publish it, then choose Print. Students' computers cannot read the questions."
-            ), "accent"
+            advice = _(
+                "Publish it, then choose Print. Its questions stay secret, unless you also use them in a "
+                "quiz on computers."
+            )
+            return advice, "accent"
         warning = _(
             "A practice quiz's answer key is stored on students' computers, for every question that it can "
             "draw. When you publish it, you can leave out the questions of graded quizzes."
