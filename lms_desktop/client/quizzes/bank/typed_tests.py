@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -70,13 +70,23 @@ async def read_parts(text: str, on_progress: Callable[[int], None]) -> list[Type
     return parts
 
 
+class AddedParts(NamedTuple):
+    """What `add_parts` did.
+
+    Attributes:
+        ids: The ID of each part's question, whether it is new or was already in the bank.
+        result: None if nothing was new.
+    """
+
+    ids: list[int]
+    new_count: int
+    result: WriteResult | None
+
+
 async def add_parts(
     bank: ItemBank, parts: Sequence[tuple[TypedPart, PartSettings]], *, category: str
-) -> tuple[list[int], WriteResult | None]:
+) -> AddedParts:
     """Add questions, all or none. One that the bank already has is not added again.
-
-    Returns:
-        The ID of each part's question, and the write's result unless nothing was new.
 
     Raises:
         InvalidInputError: A question has no key or is otherwise not valid, or the bank is full.
@@ -98,7 +108,7 @@ async def add_parts(
     if new:
         added, result = await bank.add(list(new.values()))
         ids.update(zip(new, added, strict=True))
-    return [ids[key] for key in keys], result
+    return AddedParts([ids[key] for key in keys], len(new), result)
 
 
 def _number_copies(items: Iterable[QuizItem]) -> list[tuple[bytes, int]]:

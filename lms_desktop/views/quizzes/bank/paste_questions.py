@@ -213,13 +213,13 @@ class PasteQuestionsDialog(Dialog):
         self._bar.show()
         self.tabs.setEnabled(False)  # A key that changed now would not be saved.
         try:
-            ids, result = await add_parts(self._bank, parts, category=self._category.text())
+            added = await add_parts(self._bank, parts, category=self._category.text())
         finally:
             if isValid(self):
                 self.tabs.setEnabled(True)
-        if result is None:
+        if added.result is None:
             self.messages.info(_("These questions are already in the bank."))
         else:
-            message = _("Imported: {questions}").format(questions=format_question_count(len(ids)))
-            notify_saved(self._context, result, message)
-        self._on_added(ids)
+            message = _("Imported: {questions}").format(questions=format_question_count(added.new_count))
+            notify_saved(self._context, added.result, message)
+        self._on_added(added.ids)
