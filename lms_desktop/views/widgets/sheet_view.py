@@ -11,7 +11,7 @@ from PySide6.QtCore import QPoint, Signal
 from PySide6.QtWidgets import QMenu, QWidget
 
 from lms_desktop.client.tables.sheet import ColumnRoles, NumberedRow, Sheet, join_cells
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, pgettext
 from lms_desktop.views.widgets.common import (
     button,
     escape_mnemonics,
@@ -126,7 +126,7 @@ class SheetView(QWidget, Generic[S]):
         heading = CellCheck(self._is_heading, self._toggle_heading)
         return [
             Column(_("Row"), lambda row: str(row[0]), 80, check=included),
-            Column(_("Heading"), lambda _row: "", 80, check=heading),
+            Column(pgettext("row of a table", "Heading"), lambda _row: "", 80, check=heading),
         ]
 
     def _show_sheet(self) -> None:
