@@ -13,7 +13,7 @@ from lms_desktop.school.years import list_years
 
 @dataclass(frozen=True, slots=True)
 class WaitingChange:
-    """A running wait, with a translated sentence about it. `can_cancel` applies to the signed-in user."""
+    """A running wait, with a translated description. `can_cancel` applies to the signed-in user."""
 
     wait: int
     text: str
@@ -55,7 +55,14 @@ async def _describe(session: Session, wait: WaitRow) -> str:
             (person,) = await session.query(get_person, wait.subject)
             name = person.name
     day = to_local(wait.not_before, session.zone).date()
-    return text.format(name=name, year=year_name, date=format_formal_date(day))
+    text = text.format(name=name, year=year_name, date=format_formal_date(day))
+    if await session.now_ms() <= wait.not_before:
+        return text
+    advice = _(
+        "The storage computers have not yet run on enough days. If one is broken, an administrator must "
+        "remove it on the Computers page."
+    )
+    return f"{text} {advice}"
 
 
 async def cancel_waiting_change(session: Session, wait_id: int) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from PySide6.QtCore import Qt
@@ -11,7 +12,9 @@ from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.terms import load_closed_terms, load_terms
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.report_cards.closing import close_terms
+from lms_desktop.client.waits import load_waiting_changes
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.waits import list_waits
 from lms_desktop.school.year_archives import YearFilesFree
 from lms_desktop.school.years import SchoolYear
@@ -99,6 +102,10 @@ def test_all_staff_see_a_freeing_and_an_administrator_cancels_it(open_app: Calla
     (wait,) = ines.run(ines.page.session.query(list_waits))
     notice = omar.window.shell.waiting_changes
     omar.wait_until(lambda: f"Ines Dahl is removing the work of {year.name}" in notice.text())
+    assert "storage computers" not in notice.text()
+    with patch.object(ines.page.session, "now_ms", return_value=wait.not_before + DAY):
+        (overdue,) = ines.run(load_waiting_changes(ines.page.session))
+    assert "If one is broken, an administrator must remove it" in overdue.text
     ines.press("header.waiting_changes")
     ines.press(f"waiting_changes.cancel_{wait.wait}")
     omar.wait_until(lambda: not notice.text())
