@@ -12,12 +12,9 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments, list_student_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.overrides import Accommodations
-from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, DeadlineSource
-from lms_desktop.school.submissions.submission_status import (
-    SubmissionStatusRow,
-    list_assignment_statuses,
-    list_student_statuses,
-)
+from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, DeadlineSource, effective_deadline
+from lms_desktop.school.gradebook.gradebook import GradebookStudentRow, list_gradebook_students
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
 from lms_desktop.school.years import CURRENT_COURSES
 
 
@@ -94,25 +91,30 @@ def _for_student(
 async def _with_extensions(
     session: Session, due_dates: Sequence[CalendarEntry], accommodations: Accommodations
 ) -> list[CalendarEntry]:
-    extended = {override.assignment for override in accommodations if override.until is not None}
+    """Follow each of one course's due dates with its extensions, for the students whom the user can see."""
+    extensions: dict[int, dict[int, int]] = defaultdict(dict)  # by assignment, then by student
+    for override in accommodations:
+        if override.until is not None and not override.exempt:
+            extensions[override.assignment][override.student] = override.until
+    if not any(entry.row.assignment in extensions for entry in due_dates):
+        return list(due_dates)
+    students = await session.query(list_gradebook_students, due_dates[0].course.course, session.person.number)
     entries = []
     for entry in due_dates:
         entries.append(entry)
-        if entry.row.assignment in extended:
-            entries += await _load_extensions(session, entry, accommodations)
+        entries += _list_extended_dates(entry, extensions[entry.row.assignment], students)
     return entries
 
 
-async def _load_extensions(
-    session: Session, entry: CalendarEntry, accommodations: Accommodations
+def _list_extended_dates(
+    entry: CalendarEntry, extensions: Mapping[int, int], students: Sequence[GradebookStudentRow]
 ) -> list[CalendarEntry]:
-    assignment = entry.row.assignment
-    overrides = tuple(override for override in accommodations if override.assignment == assignment)
     names = defaultdict(list)
-    for status in await session.query(list_assignment_statuses, assignment, session.person.number, overrides):
-        if status.reason is DeadlineSource.EXTENSION and not status.exempt:
-            names[status.due].append(status.name)
-    return [replace(entry, due=due, students=tuple(students)) for due, students in names.items()]
+    for row in students:
+        deadline = effective_deadline(entry.due, extensions.get(row.student))
+        if deadline.reason is DeadlineSource.EXTENSION:
+            names[deadline.due].append(row.name)
+    return [replace(entry, due=due, students=tuple(extended)) for due, extended in names.items()]
 
 
 def to_icalendar(entries: Sequence[CalendarEntry], cluster_id: bytes, now_ms: int) -> bytes:

@@ -6,8 +6,10 @@ from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses.course import load_course_header
+from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -20,6 +22,9 @@ from lms_desktop.client.messages.sending import message_students
 from lms_desktop.client.overview import dashboard
 from lms_desktop.client.overview.calendar import load_calendar
 from lms_desktop.client.overview.inbox import load_inbox
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.shared_questions import find_shared_questions
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.profile import load_student_profile
 from lms_desktop.client.submissions.my_submissions import load_submission_history
@@ -27,8 +32,11 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.protocol.local import RunQuery
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import list_courses
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.bench.school_year.aged import AgedBuilder, AgedSize, new_school
 from tests.support.async_tests import async_test
+from tests.support.quizzes.practice import skill_question
 
 SMALL = AgedSize(students=2, courses=1, weeks=2, padding=0)
 LARGE = AgedSize(students=4, courses=1, weeks=4, padding=0)
@@ -60,6 +68,23 @@ async def leave_work_for_the_teacher(school: AgedBuilder, size: AgedSize, course
         await threads.post_reply(student, question=thread.question, text="I am stuck.")
 
 
+async def extend_every_assignment(teacher: Session, student: Session, course: int) -> None:
+    students = [student.person.number]
+    for row in await teacher.query(list_assignments, course):
+        due_ms = row.content.due + DAY
+        await grant_extension(teacher, assignment=row.assignment, students=students, due_ms=due_ms, reason="")
+
+
+async def add_weekly_quizzes(bank: ItemBank, weeks: int) -> QuizPlan:
+    """Publish one graded quiz per week, and draft another. Return the plan that they all have."""
+    (question,), _sent = await bank.add([skill_question("Which one?")])
+    plan = QuizPlan((FixedQuestion(question),))
+    for week in range(weeks):
+        await publish_quiz_draft(bank, random_id(), QuizDraft(f"Quiz {week}", plan=plan))
+        await save_quiz_draft(bank, random_id(), QuizDraft(f"Retake {week}", plan=plan))
+    return plan
+
+
 async def count_page_requests(folder: Path, size: AgedSize) -> dict[str, Counter[str]]:
     """Build a school, and return the requests of each daily page."""
     async with new_school(folder, size) as school:
@@ -69,6 +94,9 @@ async def count_page_requests(folder: Path, size: AgedSize) -> dict[str, Counter
         course = (await teacher.query(list_courses, teacher.person.number))[0].course
         graded = (await teacher.query(list_assignments, course))[0].assignment
         await leave_work_for_the_teacher(school, size, course)
+        await extend_every_assignment(teacher, student, course)
+        bank = ItemBank(teacher, course)
+        quiz_plan = await add_weekly_quizzes(bank, size.weeks)
         shared: dict[str, Loader] = {
             "inbox": load_inbox,
             "calendar": load_calendar,
@@ -92,6 +120,7 @@ async def count_page_requests(folder: Path, size: AgedSize) -> dict[str, Counter
                 "attendance": partial(load_register, course=course),
                 "student": partial(load_student_profile, student=student.person.number),
                 "messages": threads.list_course_threads,
+                "quiz draft": lambda _teacher: find_shared_questions(bank, random_id(), quiz_plan),
             },
         }
         return {

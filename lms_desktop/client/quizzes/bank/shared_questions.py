@@ -20,6 +20,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.publishing import load_draft_questions, load_quiz, load_staff_questions
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.quizzes.bank import MAX_REVEALED_IDS, RevealedQuestions
 from lms_desktop.school.schema import ERASED_HASH
@@ -157,10 +158,13 @@ async def load_quiz_questions(
     Args:
         is_wanted: Chooses among the quizzes before their questions are downloaded.
     """
+    plan = await load_plan(bank.session, bank.course)
+    assignments = await bank.session.query(list_assignments, bank.course)
+    practice_ids = {row.assignment for row in assignments if row.quiz and row.quiz.practice}
     wanted: list[QuizQuestions] = []
-    for quiz in (await load_plan(bank.session, bank.course)).items:
+    for quiz in plan.items:
         if quiz.kind is ItemKind.QUIZ:
-            wanted += filter(is_wanted, await _list_versions(bank, quiz))
+            wanted += filter(is_wanted, _list_versions(quiz, practice_ids))
     for version in wanted:
         try:
             version.ids, version.items = await _read_questions(bank, version)
@@ -191,12 +195,9 @@ async def remember_revealed(bank: ItemBank, title: str, question_ids: Collection
         await save_record(bank.session, content, course=bank.course, slot=random_id())
 
 
-async def _list_versions(bank: ItemBank, quiz: PlanItem) -> list[QuizQuestions]:
+def _list_versions(quiz: PlanItem, practice_ids: Collection[int]) -> list[QuizQuestions]:
     if quiz.quiz_draft is None:
-        row = await load_quiz(bank.session, quiz.record)
-        if row.manifest == ERASED_HASH:
-            return []
-        return [QuizQuestions(quiz.title, quiz, row.settings.practice, is_delivered=True)]
+        return [QuizQuestions(quiz.title, quiz, quiz.record in practice_ids, is_delivered=True)]
     draft = quiz.quiz_draft.content
     stored = quiz.draft.payload.quiz if isinstance(quiz.draft, Draft) else None
     if stored and quiz.scheduled_at is not None:
@@ -219,7 +220,10 @@ async def _read_questions(
     if isinstance(quiz.draft, Draft):
         stored = await load_draft_questions(bank.session, quiz.draft)
     else:
-        stored = await load_staff_questions(bank.session, await load_quiz(bank.session, quiz.record))
+        published = await load_quiz(bank.session, quiz.record)
+        if published.manifest == ERASED_HASH:
+            return frozenset(), ()
+        stored = await load_staff_questions(bank.session, published)
     if stored is None or stored.answer_key is None:
         raise CannotDecryptError(_("The answer key is not available."))
     return frozenset(stored.answer_key.sources), stored.answer_key.items
