@@ -1,6 +1,5 @@
 """`lms-desktop course inspect`, and the subprocess that it reads with."""
 
-import asyncio
 import json
 from pathlib import Path
 
@@ -10,6 +9,7 @@ from lms_desktop.cli.course import main
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.system.limited_process import ResourceLimits
+from tests.support.async_tests import async_test
 from tests.support.files.books import openstax_book
 from tests.support.files.course_exports import moodle_course, pack
 from tests.support.files.oatutor import small_collection
@@ -45,16 +45,18 @@ def test_an_unusable_file_gets_a_message(
     assert message in capsys.readouterr().err
 
 
-def test_the_reader_is_stopped_at_its_memory_limit(tmp_path: Path) -> None:
+@async_test
+async def test_the_reader_is_stopped_at_its_memory_limit(tmp_path: Path) -> None:
     source = pack(tmp_path / "a.mbz", moodle_course().finish())
     (scratch := tmp_path / "scratch").mkdir()
     with pytest.raises(InvalidFileError, match="too much time or memory"):
-        asyncio.run(read_course(source, scratch, limits=ResourceLimits(60, 1 << 20, poll_s=0)))
+        await read_course(source, scratch, limits=ResourceLimits(60, 1 << 20, poll_s=0))
 
 
-def test_students_files_do_not_stay_on_disk(tmp_path: Path) -> None:
+@async_test
+async def test_students_files_do_not_stay_on_disk(tmp_path: Path) -> None:
     (scratch := tmp_path / "scratch").mkdir()
-    asyncio.run(read_course(pack(tmp_path / "a.mbz", moodle_course().finish()), scratch))
+    await read_course(pack(tmp_path / "a.mbz", moodle_course().finish()), scratch)
     contents = {path.read_bytes() for path in scratch.iterdir()}
     assert b"Method:" in contents
     assert b"SECRET submission" not in contents

@@ -30,6 +30,7 @@ from lms_desktop.trust.receipts import FileEntry, FileReceipt, file_commitment
 from lms_desktop.wire import encode
 from tests.node.in_process import in_process_cluster
 from tests.node.outbox import helpers as work
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 FILE, OTHER = b"%PDF-1.7 the work that was handed in", b"print('hello')"
@@ -194,12 +195,11 @@ def test_unverifiable_input_has_its_own_exit_status(
 
 
 @pytest.mark.filterwarnings("ignore")
-def test_corrupt_pdf_never_causes_a_traceback(school: tuple[Path, FileReceipt], tmp_path: Path) -> None:
-    pdf = asyncio.run(
-        render_receipt(
-            ReceiptText("Receipt", "K7QF-2M9X", (("Status", "safe"),), "True."),
-            machine_readable=encode(school[1]),
-        )
+@async_test
+async def test_corrupt_pdf_never_causes_a_traceback(school: tuple[Path, FileReceipt], tmp_path: Path) -> None:
+    pdf = await render_receipt(
+        ReceiptText("Receipt", "K7QF-2M9X", (("Status", "safe"),), "True."),
+        machine_readable=encode(school[1]),
     )
     rng, path = random.Random(5), tmp_path / "receipt.pdf"
     rejected = 0
@@ -219,7 +219,8 @@ def test_corrupt_pdf_never_causes_a_traceback(school: tuple[Path, FileReceipt], 
 @pytest.mark.parametrize(
     "error", [NodeRequestError("timeout", "No majority answers"), NodeUnreachableError("No answer")]
 )
-def test_catch_up_failure_falls_back_to_the_local_ledger(
+@async_test
+async def test_catch_up_failure_falls_back_to_the_local_ledger(
     error: ClientError,
 ) -> None:
 
@@ -228,7 +229,7 @@ def test_catch_up_failure_falls_back_to_the_local_ledger(
             raise error
         return SimpleNamespace(quorum=True)
 
-    assert asyncio.run(verify_command._catch_up(cast(Any, SimpleNamespace(call=call)))) is False
+    assert await verify_command._catch_up(cast(Any, SimpleNamespace(call=call))) is False
 
 
 def test_submission_time_is_adjusted_for_clock_corrections(school: tuple[Path, FileReceipt]) -> None:

@@ -1,6 +1,5 @@
 """How `demo --materials` selects files and reports the others."""
 
-import asyncio
 import os
 import sys
 from pathlib import Path
@@ -34,20 +33,22 @@ def note_on(scan: FolderScan, name: str) -> str:
     return message
 
 
-def test_subfolders_become_sections(tmp_path: Path) -> None:
+@async_test
+async def test_subfolders_become_sections(tmp_path: Path) -> None:
     write(tmp_path, "syllabus.txt", "1. Cells/cell_walls.txt", "1. Cells/Lab/onions.txt")
-    scan = asyncio.run(scan_folder(tmp_path))
+    scan = await scan_folder(tmp_path)
     assert titles(scan) == {"": ["syllabus"], "1. Cells": ["cell walls"], "1. Cells / Lab": ["onions"]}
     assert not scan.notes
 
 
-def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
+@async_test
+async def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
     write(tmp_path, ".secret.txt", ".git/config", "fake.pdf", "out/run-1/notes.txt", "huge.txt")
     (tmp_path / "talk.mp3").write_bytes(b"ID3\x04" + bytes(6) + b"\xff\xfb\x90\x00" + bytes(413))
     (tmp_path / "empty.txt").touch()
     (tmp_path / "cut.pdf").write_bytes(resource("courses", "reefs.pdf").read_bytes()[:5000])
     os.truncate(tmp_path / "huge.txt", limits.MAX_UPLOAD_BYTES + 1)
-    scan = asyncio.run(scan_folder(tmp_path, exclude=tmp_path / "out"))
+    scan = await scan_folder(tmp_path, exclude=tmp_path / "out")
     assert titles(scan) == {"": ["talk"]}
     for name, reason in {
         ".secret.txt": "Hidden",
@@ -76,35 +77,39 @@ async def test_link_cycles_broken_links_and_pipes_are_skipped(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(("max_files", "max_bytes"), [(2, 1000), (1000, 20)])
-def test_formats_that_the_tutor_reads_are_preferred_at_the_limit(
+@async_test
+async def test_formats_that_the_tutor_reads_are_preferred_at_the_limit(
     tmp_path: Path, max_files: int, max_bytes: int
 ) -> None:
     write(tmp_path, *(f"{number}.mp3" for number in range(25)), "y.txt", "z.txt")
-    scan = asyncio.run(scan_folder(tmp_path, max_files=max_files, max_bytes=max_bytes))
+    scan = await scan_folder(tmp_path, max_files=max_files, max_bytes=max_bytes)
     assert titles(scan) == {"": ["y", "z"]}
     assert "at most" in note_on(scan, "0.mp3")
     assert list(scan.summary())[-1] == "  - and 15 more"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems only have Unicode file names")
-def test_names_in_a_legacy_encoding_are_accepted(tmp_path: Path) -> None:
+@async_test
+async def test_names_in_a_legacy_encoding_are_accepted(tmp_path: Path) -> None:
     write(tmp_path, os.fsdecode("unité/café.txt".encode("latin-1")))
-    assert titles(asyncio.run(scan_folder(tmp_path))) == {"unit": ["caf"]}
+    assert titles(await scan_folder(tmp_path)) == {"unit": ["caf"]}
 
 
 @pytest.mark.parametrize("name", ["missing", "file.txt"])
-def test_missing_folder_or_plain_file_is_an_error(tmp_path: Path, name: str) -> None:
+@async_test
+async def test_missing_folder_or_plain_file_is_an_error(tmp_path: Path, name: str) -> None:
     write(tmp_path, "file.txt")
     with pytest.raises(DemoError, match="Give --materials a folder"):
-        asyncio.run(scan_folder(tmp_path / name))
+        await scan_folder(tmp_path / name)
 
 
-def test_the_question_is_about_a_sentence_or_else_a_title(tmp_path: Path) -> None:
+@async_test
+async def test_the_question_is_about_a_sentence_or_else_a_title(tmp_path: Path) -> None:
     write(tmp_path, "Enzymes.txt")
-    assert "“Enzymes”" in derive_question(asyncio.run(scan_folder(tmp_path)).materials)
+    assert "“Enzymes”" in derive_question((await scan_folder(tmp_path)).materials)
     sentence = "Chloroplasts convert sunlight into chemical energy for the plant"
     (tmp_path / "plants.txt").write_text(f"{sentence}.\n\n6 CO2 + 6 H2O = C6H12O6 + 6 O2\n")
-    assert f"“{sentence}”" in derive_question(asyncio.run(scan_folder(tmp_path)).materials)
+    assert f"“{sentence}”" in derive_question((await scan_folder(tmp_path)).materials)
 
 
 def test_the_question_about_an_export_comes_from_a_visible_page(tmp_path: Path) -> None:
@@ -123,9 +128,10 @@ def test_unprintable_file_names_do_not_reach_the_terminal(capsys: pytest.Capture
     assert capsys.readouterr().out == "caf  .txt\n"
 
 
-def test_the_tutor_reads_markdown_and_source_code_on_every_python(tmp_path: Path) -> None:
+@async_test
+async def test_the_tutor_reads_markdown_and_source_code_on_every_python(tmp_path: Path) -> None:
     write(tmp_path, "notes.md", "README.MD", "guide.rst", "C# basics.txt", "game.js")
-    assert not asyncio.run(scan_folder(tmp_path)).notes
+    assert not (await scan_folder(tmp_path)).notes
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")

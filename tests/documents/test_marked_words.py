@@ -1,6 +1,5 @@
 """A mark covers the same words of a typed answer on the web page and in an exported PDF."""
 
-import asyncio
 from functools import partial
 
 import pypdfium2
@@ -54,9 +53,10 @@ def test_each_paragraph_has_its_own_direction() -> None:
     assert [paragraph.attrs["dir"] for paragraph in paragraphs] == ["ltr", "ltr", "rtl"]
 
 
-def test_export_shades_only_the_marked_word() -> None:
+@async_test
+async def test_export_shades_only_the_marked_word() -> None:
     data = TEXT.replace("\n", "\r\n").encode()
-    pdf = asyncio.run(export_annotated_pdf("answer.txt", data, [mark("hevy", "Spelling")]))
+    pdf = await export_annotated_pdf("answer.txt", data, [mark("hevy", "Spelling")])
     page = pypdfium2.PdfDocument(pdf)[0]
     text = page.get_textpage()
     highlight = next(page.get_objects([pypdfium2.raw.FPDF_PAGEOBJ_PATH]))

@@ -176,21 +176,19 @@ async def test_local_answer_does_not_undo_an_erasure_in_a_shorter_history(classr
     assert (await open_answer(classroom, student)).answer.text == ""
 
 
-def test_damaged_autosaves_raise_an_alarm(classroom: Classroom) -> None:
+@async_test
+async def test_damaged_autosaves_raise_an_alarm(classroom: Classroom) -> None:
     (node,) = classroom.school.nodes
 
     async def is_reported() -> bool:
         return any(active.alarm is Alarm.BLOB_STORE_DAMAGED for active in (await node.status()).alarms)
 
-    async def run() -> None:
-        await typed_answer(classroom)
-        node.stop()
-        for path in node.data.glob("values-*"):
-            path.write_bytes(b"damaged" * 1000)
-        await node.restart()
-        await eventually(is_reported)
-
-    asyncio.run(run())
+    await typed_answer(classroom)
+    node.stop()
+    for path in node.data.glob("values-*"):
+        path.write_bytes(b"damaged" * 1000)
+    await node.restart()
+    await eventually(is_reported)
 
 
 @pytest.mark.parametrize("absence", ["archived", "unenrolled"])

@@ -44,7 +44,8 @@ def write_certificate(path: Path, remaining: timedelta) -> ssl.SSLContext:
 @pytest.mark.parametrize(
     ("days", "expected"), [(4.5, "expires within 5 days"), (30, "web page is served at")]
 )
-def test_the_page_address_and_its_certificate_are_checked(
+@async_test
+async def test_the_page_address_and_its_certificate_are_checked(
     classroom: Classroom, tmp_path: Path, days: float, expected: str
 ) -> None:
     certificate = tmp_path / "page.pem"
@@ -54,18 +55,15 @@ def test_the_page_address_and_its_certificate_are_checked(
         command = subprocess_command("doctor", "--data", str(classroom.school.nodes[0].data))
         return subprocess.run(command, env=environment, capture_output=True, encoding="utf-8").stdout
 
-    async def scenario() -> None:
-        server = RawTestServer(exported_page)
-        await server.start_server(ssl=write_certificate(certificate, timedelta(days=days)))
-        async with server:
-            machine = (await classroom.admin.link.hello()).machine
-            settings = AccessSettings(True, GATEWAY, machine, page_url=f"https://localhost:{server.port}")
-            await save_access_settings(classroom.admin, settings)
-            report = await asyncio.to_thread(doctor)
-        assert expected in report
-        assert "No computer has reported a backup" in report
-
-    asyncio.run(scenario())
+    server = RawTestServer(exported_page)
+    await server.start_server(ssl=write_certificate(certificate, timedelta(days=days)))
+    async with server:
+        machine = (await classroom.admin.link.hello()).machine
+        settings = AccessSettings(True, GATEWAY, machine, page_url=f"https://localhost:{server.port}")
+        await save_access_settings(classroom.admin, settings)
+        report = await asyncio.to_thread(doctor)
+    assert expected in report
+    assert "No computer has reported a backup" in report
 
 
 @async_test

@@ -1,6 +1,5 @@
 """What a stranger, a classmate and a student can get from the gateway."""
 
-import asyncio
 import contextlib
 import dataclasses
 import itertools
@@ -553,7 +552,10 @@ async def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Class
             assert await refusal_of(resubmit(phone, own, 0, **changes)) == Refusal.NOT_ALLOWED
 
 
-def test_a_student_reads_only_their_own_texts_from_the_log(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_a_student_reads_only_their_own_texts_from_the_log(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     async def ask(student: Session) -> ExchangeRow:
         conversation = tutor.new_conversation_id()
         async for _ in tutor.ask(student, course=classroom.course, conversation=conversation, text="Why?"):
@@ -561,35 +563,28 @@ def test_a_student_reads_only_their_own_texts_from_the_log(classroom: Classroom,
         (row,) = await eventually(lambda: student.query(list_conversation_exchanges, conversation))
         return row
 
-    async def scenario() -> None:
-        student, classmate = classroom.students
-        own = await ask(student)
-        await ask(classmate)
-        await threads.ask_instructor(classmate, course=classroom.course, text=SECRET)
-        await submit_file(student, classroom.assignment, write_work(tmp_path, "work"))
-        await save_record(
-            student, PracticeResults(()), course=classroom.course, student=student.person.number
-        )
-        with pytest.raises(CommandRejectedError):
-            await request_regrade(
-                student, course=classroom.course, assignment=classroom.assignment, text="Why?"
-            )
-        async with open_home(classroom) as home:
-            phone = await home.pair(student)
-            (rejection,) = await list_own_rejections(phone)
-            log = range((await student.status()).applied + 2)
-            readable = [index for index in log if await phone.link.call(local.GetCommand(index))]
-            assert readable == [own.position, rejection.position]
-            assert [each.text for each in await load_rejected_texts(phone, [rejection])] == ["Why?"]
-            assert own.ciphertext == b""
-            assert (await load_conversation(phone, conversation=own.conversation)).first_question == "Why?"
+    student, classmate = classroom.students
+    own = await ask(student)
+    await ask(classmate)
+    await threads.ask_instructor(classmate, course=classroom.course, text=SECRET)
+    await submit_file(student, classroom.assignment, write_work(tmp_path, "work"))
+    await save_record(student, PracticeResults(()), course=classroom.course, student=student.person.number)
+    with pytest.raises(CommandRejectedError):
+        await request_regrade(student, course=classroom.course, assignment=classroom.assignment, text="Why?")
+    async with open_home(classroom) as home:
+        phone = await home.pair(student)
+        (rejection,) = await list_own_rejections(phone)
+        log = range((await student.status()).applied + 2)
+        readable = [index for index in log if await phone.link.call(local.GetCommand(index))]
+        assert readable == [own.position, rejection.position]
+        assert [each.text for each in await load_rejected_texts(phone, [rejection])] == ["Why?"]
+        assert own.ciphertext == b""
+        assert (await load_conversation(phone, conversation=own.conversation)).first_question == "Why?"
 
-            await erase(classroom.admin, entries=[own.position], reason="Requested")
-            (erased,) = (await load_conversation(phone, conversation=own.conversation)).exchanges
-            assert "erased" in erased.error
-            assert await phone.link.call(local.GetCommand(own.position)) is None
-
-    asyncio.run(scenario())
+        await erase(classroom.admin, entries=[own.position], reason="Requested")
+        (erased,) = (await load_conversation(phone, conversation=own.conversation)).exchanges
+        assert "erased" in erased.error
+        assert await phone.link.call(local.GetCommand(own.position)) is None
 
 
 @async_test

@@ -23,6 +23,7 @@ from lms_desktop.node.storage.segments import SegmentStore
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.tutor.ingest.extraction import ExtractedText, TextCache
+from tests.support.async_tests import async_test
 from tests.support.machines.checkpoints import FakeNode, checkpoints_for
 from tests.support.machines.fd_limit import no_descriptors
 
@@ -74,13 +75,14 @@ def test_failed_read_changes_no_files(data: Path, read: Callable[[Path], object]
     assert snapshot(data) == before
 
 
-def test_unreadable_file_is_not_treated_as_empty(data: Path) -> None:
+@async_test
+async def test_unreadable_file_is_not_treated_as_empty(data: Path) -> None:
     with no_descriptors():
         for read in (BootRegistry.load, plan.load):
             with pytest.raises(OSError, match="Too many open files"):
                 read(data)
         tracker = checkpoints_for(FakeNode(3), data)
-    asyncio.run(tracker.check())
+    await tracker.check()
     seen = checkpoints_for(FakeNode(3), data).highest_seen
     assert seen is not None
     assert seen.index == 5, "an older position overwrote the unreadable checkpoint"

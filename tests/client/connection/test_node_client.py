@@ -146,19 +146,17 @@ def test_calls_made_during_a_kill_are_served_after_restart(tmp_path: Path) -> No
         kill_server(servers[-1])
 
 
-def test_response_sent_before_node_exit_reaches_a_busy_client(
+@async_test
+async def test_response_sent_before_node_exit_reaches_a_busy_client(
     tmp_path: Path, server: subprocess.Popen[bytes]
 ) -> None:
     def block_until_exit(event: Event) -> None:
         if event == Changed(Changes.MATERIALS, 17):
             server.wait(TIMEOUT_S)
 
-    async def run() -> None:
-        async with connect(tmp_path) as (link, _):
-            link.subscribe(block_until_exit)
-            assert await link.call(Exit(), timeout_s=TIMEOUT_S) == "gone"
-
-    asyncio.run(run())
+    async with connect(tmp_path) as (link, _):
+        link.subscribe(block_until_exit)
+        assert await link.call(Exit(), timeout_s=TIMEOUT_S) == "gone"
 
 
 @pytest.mark.usefixtures("server")

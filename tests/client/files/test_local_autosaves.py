@@ -10,42 +10,47 @@ from lms_desktop.client.files.local_autosaves import MAX_AUTOSAVE_BYTES, LocalAu
 from lms_desktop.client.files.pdf_conversion import MAX_TEXT_CHARS
 from lms_desktop.client.grading.grade_autosaves import SavedGradeForm
 from lms_desktop.client.keys.encryption import GradeContent
+from tests.support.async_tests import async_test
 
 SECRET, OTHER = bytes(range(32)), bytes(range(1, 33))
 
 
-def test_draft_is_saved_replaced_and_deleted(tmp_path: Path) -> None:
+@async_test
+async def test_draft_is_saved_replaced_and_deleted(tmp_path: Path) -> None:
     drafts = LocalAutosaveStore(tmp_path, SECRET)
-    assert asyncio.run(drafts.load("grade/1/2", SavedGradeForm)) is None
-    asyncio.run(drafts.save("grade/1/2", SavedGradeForm(GradeContent(750, "Well do"), None, None)))
+    assert await drafts.load("grade/1/2", SavedGradeForm) is None
+    await drafts.save("grade/1/2", SavedGradeForm(GradeContent(750, "Well do"), None, None))
     done = SavedGradeForm(GradeContent(750, "Well done"), None, None)
-    asyncio.run(drafts.save("grade/1/2", done))
-    assert asyncio.run(LocalAutosaveStore(tmp_path, SECRET).load("grade/1/2", SavedGradeForm)) == done
-    asyncio.run(drafts.delete("grade/1/2"))
-    asyncio.run(drafts.delete("grade/1/2"))
-    assert asyncio.run(drafts.load("grade/1/2", SavedGradeForm)) is None
+    await drafts.save("grade/1/2", done)
+    assert await LocalAutosaveStore(tmp_path, SECRET).load("grade/1/2", SavedGradeForm) == done
+    await drafts.delete("grade/1/2")
+    await drafts.delete("grade/1/2")
+    assert await drafts.load("grade/1/2", SavedGradeForm) is None
 
 
 @pytest.mark.parametrize("letter", ["a", "я", "文", "🙂"])
-def test_longest_text_round_trips_in_any_script(tmp_path: Path, letter: str) -> None:
+@async_test
+async def test_longest_text_round_trips_in_any_script(tmp_path: Path, letter: str) -> None:
     drafts = LocalAutosaveStore(tmp_path, SECRET)
-    asyncio.run(drafts.save("text/1", SavedText(letter * MAX_TEXT_CHARS)))
-    assert asyncio.run(drafts.load("text/1", SavedText)) == SavedText(letter * MAX_TEXT_CHARS)
+    await drafts.save("text/1", SavedText(letter * MAX_TEXT_CHARS))
+    assert await drafts.load("text/1", SavedText) == SavedText(letter * MAX_TEXT_CHARS)
 
 
-def test_oversized_draft_is_rejected_and_previous_one_remains(tmp_path: Path) -> None:
+@async_test
+async def test_oversized_draft_is_rejected_and_previous_one_remains(tmp_path: Path) -> None:
     drafts = LocalAutosaveStore(tmp_path, SECRET)
-    asyncio.run(drafts.save("text/1", SavedText("short")))
+    await drafts.save("text/1", SavedText("short"))
     with pytest.raises(InvalidInputError, match="too long"):
-        asyncio.run(drafts.save("text/1", SavedText("long" * MAX_AUTOSAVE_BYTES)))
-    assert asyncio.run(drafts.load("text/1", SavedText)) == SavedText("short")
+        await drafts.save("text/1", SavedText("long" * MAX_AUTOSAVE_BYTES))
+    assert await drafts.load("text/1", SavedText) == SavedText("short")
 
 
-def test_names_are_listed_by_prefix(tmp_path: Path) -> None:
+@async_test
+async def test_names_are_listed_by_prefix(tmp_path: Path) -> None:
     drafts = LocalAutosaveStore(tmp_path, SECRET)
     for name in ("grade/1/2", "submit/aa", "submit/bb"):
-        asyncio.run(drafts.save(name, SavedText(name)))
-    assert sorted(asyncio.run(drafts.names("submit/"))) == ["submit/aa", "submit/bb"]
+        await drafts.save(name, SavedText(name))
+    assert sorted(await drafts.names("submit/")) == ["submit/aa", "submit/bb"]
 
 
 def test_unreadable_draft_does_not_hide_others(tmp_path: Path) -> None:
@@ -56,15 +61,14 @@ def test_unreadable_draft_does_not_hide_others(tmp_path: Path) -> None:
     assert list(asyncio.run(drafts.names("submit/"))) == ["submit/aa"]
 
 
-def test_another_users_key_decrypts_nothing(tmp_path: Path) -> None:
-    asyncio.run(
-        LocalAutosaveStore(tmp_path, SECRET).save(
-            "grade/1/2", SavedGradeForm(GradeContent(750, "Well done"), None, None)
-        )
+@async_test
+async def test_another_users_key_decrypts_nothing(tmp_path: Path) -> None:
+    await LocalAutosaveStore(tmp_path, SECRET).save(
+        "grade/1/2", SavedGradeForm(GradeContent(750, "Well done"), None, None)
     )
     other = LocalAutosaveStore(tmp_path, OTHER)
-    assert asyncio.run(other.load("grade/1/2", SavedGradeForm)) is None
-    assert list(asyncio.run(other.names(""))) == []
+    assert await other.load("grade/1/2", SavedGradeForm) is None
+    assert list(await other.names("")) == []
 
 
 def test_the_folder_shows_neither_text_nor_names(tmp_path: Path) -> None:
@@ -88,14 +92,13 @@ def test_swapped_draft_file_does_not_decrypt(tmp_path: Path) -> None:
     assert asyncio.run(drafts.load("grade/1/3", SavedGradeForm)) is None
 
 
-def test_unwritable_folder_raises_an_error(tmp_path: Path) -> None:
+@async_test
+async def test_unwritable_folder_raises_an_error(tmp_path: Path) -> None:
     blocked = tmp_path / "a file"
     blocked.touch()
     with pytest.raises(FileWriteError, match="could not be autosaved"):
-        asyncio.run(
-            LocalAutosaveStore(blocked, SECRET).save(
-                "grade/1/2", SavedGradeForm(GradeContent(1, "text"), None, None)
-            )
+        await LocalAutosaveStore(blocked, SECRET).save(
+            "grade/1/2", SavedGradeForm(GradeContent(1, "text"), None, None)
         )
 
 
@@ -119,42 +122,39 @@ def test_damaged_draft_is_reported_and_kept(tmp_path: Path, first_use: str) -> N
     assert damaged in [path.read_bytes() for path in tmp_path.iterdir()]
 
 
-def test_drafts_from_before_a_key_reset_are_reported_once_and_kept(tmp_path: Path) -> None:
+@async_test
+async def test_drafts_from_before_a_key_reset_are_reported_once_and_kept(tmp_path: Path) -> None:
     errors: list[ClientError] = []
     for secret, text in ((SECRET, "old"), (OTHER, "new"), (OTHER, "newer")):
         drafts = LocalAutosaveStore(tmp_path, secret, errors.append)
-        asyncio.run(drafts.save("a", SavedText(text)))
-        asyncio.run(drafts.report_earlier_keys())
+        await drafts.save("a", SavedText(text))
+        await drafts.report_earlier_keys()
     assert ["passphrase was reset" in error.message for error in errors] == [True]
-    assert asyncio.run(LocalAutosaveStore(tmp_path, SECRET).load("a", SavedText)) == SavedText("old")
+    assert await LocalAutosaveStore(tmp_path, SECRET).load("a", SavedText) == SavedText("old")
 
 
-def test_continuous_typing_is_saved_and_never_outlives_a_deletion(tmp_path: Path) -> None:
-    async def run() -> None:
-        drafts, on_disk = LocalAutosaveStore(tmp_path, SECRET), LocalAutosaveStore(tmp_path, SECRET)
-        async with asyncio.timeout(30):
-            while not await on_disk.names(""):
-                drafts.save_soon("a", SavedText("typing"))
-        drafts.save_soon("a", SavedText("latest"))
-        assert await drafts.load_all("", SavedText) == {"a": SavedText("latest")}
-        await drafts.delete("a")
-        await drafts.flush()
-        assert await on_disk.names("") == []
-
-    asyncio.run(run())
+@async_test
+async def test_continuous_typing_is_saved_and_never_outlives_a_deletion(tmp_path: Path) -> None:
+    drafts, on_disk = LocalAutosaveStore(tmp_path, SECRET), LocalAutosaveStore(tmp_path, SECRET)
+    async with asyncio.timeout(30):
+        while not await on_disk.names(""):
+            drafts.save_soon("a", SavedText("typing"))
+    drafts.save_soon("a", SavedText("latest"))
+    assert await drafts.load_all("", SavedText) == {"a": SavedText("latest")}
+    await drafts.delete("a")
+    await drafts.flush()
+    assert await on_disk.names("") == []
 
 
-def test_failed_autosave_is_reported_and_retried(tmp_path: Path) -> None:
-    async def run() -> None:
-        errors: list[ClientError] = []
-        (folder := tmp_path / "blocked").touch()
-        drafts = LocalAutosaveStore(folder, SECRET, errors.append)
-        drafts.save_soon("a", SavedText("typed"))
-        await drafts.flush()
-        assert len(errors) == 1
-        assert await drafts.load("a", SavedText) == SavedText("typed")
-        folder.unlink()
-        await drafts.flush()
-        assert await LocalAutosaveStore(folder, SECRET).load("a", SavedText) == SavedText("typed")
-
-    asyncio.run(run())
+@async_test
+async def test_failed_autosave_is_reported_and_retried(tmp_path: Path) -> None:
+    errors: list[ClientError] = []
+    (folder := tmp_path / "blocked").touch()
+    drafts = LocalAutosaveStore(folder, SECRET, errors.append)
+    drafts.save_soon("a", SavedText("typed"))
+    await drafts.flush()
+    assert len(errors) == 1
+    assert await drafts.load("a", SavedText) == SavedText("typed")
+    folder.unlink()
+    await drafts.flush()
+    assert await LocalAutosaveStore(folder, SECRET).load("a", SavedText) == SavedText("typed")

@@ -1,6 +1,5 @@
 """Files are checked before submission, and unreadable ones are rejected with a remedy."""
 
-import asyncio
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -19,17 +18,19 @@ from tests.support.async_tests import async_test
 pytestmark = pytest.mark.real_subprocesses
 
 
-def test_valid_pdf_is_described(tmp_path: Path) -> None:
+@async_test
+async def test_valid_pdf_is_described(tmp_path: Path) -> None:
     path = pdfs.sample(tmp_path)
-    result = asyncio.run(preflight.inspect_file(path))
+    result = await preflight.inspect_file(path)
     assert result.pages == 1
     assert result.path == path
     assert result.file == FileEntry(path.name, path.stat().st_size, sha256_of(path))
 
 
-def test_edit_protected_pdf_is_accepted_unchanged(tmp_path: Path) -> None:
+@async_test
+async def test_edit_protected_pdf_is_accepted_unchanged(tmp_path: Path) -> None:
     path = pdfs.edit_protected(tmp_path)
-    assert asyncio.run(preflight.inspect_file(path)).file.sha256 == sha256_of(path)
+    assert (await preflight.inspect_file(path)).file.sha256 == sha256_of(path)
 
 
 @pytest.mark.parametrize(
@@ -42,10 +43,11 @@ def test_edit_protected_pdf_is_accepted_unchanged(tmp_path: Path) -> None:
     ],
     ids=["dynamic form", "portfolio", "has an attachment", "answers in this form"],
 )
-def test_placeholder_pages_produce_a_warning(
+@async_test
+async def test_placeholder_pages_produce_a_warning(
     tmp_path: Path, make: Callable[[Path], Path], expected: str
 ) -> None:
-    warning = asyncio.run(preflight.inspect_file(make(tmp_path))).warning
+    warning = (await preflight.inspect_file(make(tmp_path))).warning
     assert expected in warning
     assert bool(expected) == bool(warning)
 
@@ -81,20 +83,22 @@ def _garbage(folder: Path) -> Path:
         (lambda folder: folder / "gone.pdf", "cannot be read"),
     ],
 )
-def test_invalid_pdf_is_rejected_with_reason_and_remedy(
+@async_test
+async def test_invalid_pdf_is_rejected_with_reason_and_remedy(
     tmp_path: Path, make: Callable[[Path], Path], message: str
 ) -> None:
     path = make(tmp_path)
     with pytest.raises(InvalidFileError, match=message) as caught:
-        asyncio.run(preflight.inspect_file(path))
+        await preflight.inspect_file(path)
     assert caught.value.location == path.name
     assert caught.value.hint
 
 
-def test_oversized_file_is_rejected_before_opening(tmp_path: Path) -> None:
+@async_test
+async def test_oversized_file_is_rejected_before_opening(tmp_path: Path) -> None:
     path = pdfs.sample(tmp_path)
     with pytest.raises(InvalidFileError, match="maximum size"):
-        asyncio.run(preflight.inspect_file(path, limit=path.stat().st_size - 1))
+        await preflight.inspect_file(path, limit=path.stat().st_size - 1)
 
 
 @pytest.mark.parametrize(
@@ -102,12 +106,16 @@ def test_oversized_file_is_rejected_before_opening(tmp_path: Path) -> None:
     [ResourceLimits(0.0, 1 << 40, poll_s=0.001), ResourceLimits(60.0, 1, poll_s=0.001)],
     ids=["time", "memory"],
 )
-def test_a_pdf_that_exceeds_the_resource_limits_is_rejected(tmp_path: Path, limits: ResourceLimits) -> None:
+@async_test
+async def test_a_pdf_that_exceeds_the_resource_limits_is_rejected(
+    tmp_path: Path, limits: ResourceLimits
+) -> None:
     with pytest.raises(InvalidFileError, match="too much time or memory"):
-        asyncio.run(preflight.inspect_file(pdfs.sample(tmp_path), resource_limits=limits))
+        await preflight.inspect_file(pdfs.sample(tmp_path), resource_limits=limits)
 
 
-def test_mixed_selection_reports_accepted_and_rejected_files(tmp_path: Path) -> None:
+@async_test
+async def test_mixed_selection_reports_accepted_and_rejected_files(tmp_path: Path) -> None:
     project = tmp_path / "game"
     (project / "levels").mkdir(parents=True)
     (project / "main.py").write_text("print('%PDF-')")
@@ -124,7 +132,7 @@ def test_mixed_selection_reports_accepted_and_rejected_files(tmp_path: Path) -> 
         pdfs.truncated(tmp_path),
         tmp_path / "gone.txt",
     ]
-    results = asyncio.run(preflight.inspect_all(paths))
+    results = await preflight.inspect_all(paths)
     files = {result.file.name: result.path for result in results if isinstance(result, preflight.CheckedFile)}
     assert files == {
         "plan.pdf": paths[0],
@@ -164,7 +172,8 @@ async def test_previously_selected_files_are_checked_again(tmp_path: Path) -> No
     assert isinstance(added, preflight.CheckedFile), "an empty file is allowed alongside non-empty ones"
 
 
-def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     class CrashingProcess(limited_process.LimitedProcess):
         """Crashes on the second file."""
 
@@ -175,7 +184,7 @@ def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pyte
 
     monkeypatch.setattr(preflight, "LimitedProcess", CrashingProcess)
     names = ["0.pdf", "1.pdf", "2.pdf", "3.pdf"]
-    results = asyncio.run(preflight.inspect_all([pdfs.sample(tmp_path, name) for name in names]))
+    results = await preflight.inspect_all([pdfs.sample(tmp_path, name) for name in names])
     failed = [
         name for name, result in zip(names, results, strict=True) if isinstance(result, InvalidFileError)
     ]

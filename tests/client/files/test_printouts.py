@@ -31,8 +31,9 @@ def _pages(tmp_path: Path, data: bytes) -> list[str]:
 
 
 @pytest.mark.parametrize(("per_page", "pages"), [(1, 5), (2, 3), (3, 2)])
-def test_invitations_are_laid_out_per_page(tmp_path: Path, per_page: int, pages: int) -> None:
-    texts = _pages(tmp_path, asyncio.run(printouts.render_invitations([INVITATION] * 5, per_page=per_page)))
+@async_test
+async def test_invitations_are_laid_out_per_page(tmp_path: Path, per_page: int, pages: int) -> None:
+    texts = _pages(tmp_path, await printouts.render_invitations([INVITATION] * 5, per_page=per_page))
     assert len(texts) == pages
     text = " ".join(texts)
     assert text.count(INVITATION.code) == 5
@@ -41,16 +42,18 @@ def test_invitations_are_laid_out_per_page(tmp_path: Path, per_page: int, pages:
     assert INVITATION.school in text
 
 
-def test_a_name_is_text_and_never_markup(tmp_path: Path) -> None:
+@async_test
+async def test_a_name_is_text_and_never_markup(tmp_path: Path) -> None:
     hostile = printouts.PrintableInvitation("<img src='x'/> & <para>", "x", Role.STUDENT, CODE, "<b>School")
-    (page,) = _pages(tmp_path, asyncio.run(printouts.render_invitations([hostile])))
+    (page,) = _pages(tmp_path, await printouts.render_invitations([hostile]))
     assert "<img src='x'/> & <para>" in page
 
 
-def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
+@async_test
+async def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
     code = "AAAAA-BBBBB-CCCCC\nDDDDD-EEEEE"
     kit = printouts.RecoveryKitText("Lycée", "ab12cd", "Ada", "ada", "2026-01-02", code)
-    (page,) = _pages(tmp_path, asyncio.run(printouts.render_recovery_kit(kit)))
+    (page,) = _pages(tmp_path, await printouts.render_recovery_kit(kit))
     assert all(line in page for line in code.splitlines())
     assert "Lycée" in page
     assert "Repair the school" in " ".join(page.split())
@@ -67,7 +70,8 @@ async def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> No
     assert "K7QF-2M9X" in reader.pages[0].extract_text()
 
 
-def test_transcript_contains_speakers_text_and_citations(tmp_path: Path) -> None:
+@async_test
+async def test_transcript_contains_speakers_text_and_citations(tmp_path: Path) -> None:
     text = printouts.Transcript(
         "Questions to the tutor",
         (("Student", "Zoë & <Co>"),),
@@ -78,7 +82,7 @@ def test_transcript_contains_speakers_text_and_citations(tmp_path: Path) -> None
             ),
         ),
     )
-    (page,) = _pages(tmp_path, asyncio.run(printouts.render_transcript_pdf(text)))
+    (page,) = _pages(tmp_path, await printouts.render_transcript_pdf(text))
     plain = printouts.render_transcript_text(text).decode()
     for expected in ("Zoë & <Co>", "Why halve?", "And why twice?", "Each step halves <the> list.", "Unsure."):
         assert expected in page
@@ -182,12 +186,13 @@ def test_a_name_without_a_font_is_reported_and_still_gets_its_code(tmp_path: Pat
     assert "no font on this computer" in page
 
 
-def test_invitations_and_the_kit_are_in_the_schools_language(tmp_path: Path) -> None:
+@async_test
+async def test_invitations_and_the_kit_are_in_the_schools_language(tmp_path: Path) -> None:
     french = get_locale("fr_SN")
     invitation = printouts.render_invitations([replace(INVITATION, locale=french)])
-    assert "Votre" in _pages(tmp_path, asyncio.run(invitation))[0]
+    assert "Votre" in _pages(tmp_path, await invitation)[0]
     kit = printouts.RecoveryKitText("Lycée", "ab12cd", "Ada", "ada", "2026-01-02", "AAAAA", french)
-    assert "récupération" in _pages(tmp_path, asyncio.run(printouts.render_recovery_kit(kit)))[0]
+    assert "récupération" in _pages(tmp_path, await printouts.render_recovery_kit(kit))[0]
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """The grouping of questions that a course does not cover."""
 
-import asyncio
 import threading
 from collections.abc import Collection, Iterable
 from types import SimpleNamespace
@@ -11,6 +10,7 @@ import pytest
 from lms_desktop.client.tutor import insights
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.protocol.tutor import RelevanceReason
+from tests.support.async_tests import async_test
 
 
 def count_topics(*questions: str) -> int:
@@ -68,7 +68,8 @@ def test_wordings_of_one_topic_are_grouped(questions: tuple[str, ...]) -> None:
     assert count_topics(*questions) == 1
 
 
-def test_questions_are_grouped_off_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_questions_are_grouped_off_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     threads = []
 
     def group_questions(exchanges: Iterable[Exchange], students: Collection[int]) -> None:
@@ -80,6 +81,6 @@ def test_questions_are_grouped_off_the_event_loop(monkeypatch: pytest.MonkeyPatc
 
     monkeypatch.setattr(insights, "group_questions", group_questions)
     session: Any = SimpleNamespace(query=query)
-    asyncio.run(insights.load_insights(session, course=1, conversations=[]))
+    await insights.load_insights(session, course=1, conversations=[])
     loop_thread, grouping_thread = threads
     assert grouping_thread is not loop_thread

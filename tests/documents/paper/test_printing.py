@@ -296,10 +296,11 @@ def test_a_question_that_fits_on_a_page_is_not_divided() -> None:
 
 
 @pytest.mark.parametrize("answer_sheet", [False, True])
-def test_the_instructions_come_before_the_first_question(answer_sheet: bool) -> None:
+@async_test
+async def test_the_instructions_come_before_the_first_question(answer_sheet: bool) -> None:
     settings = PrintOptions(answer_sheet=answer_sheet)
     key = quiz_of(choice("One?"))
-    test = asyncio.run(print_quiz("Test", settings, COPIES, key, instructions="**No** calculators."))
+    test = await print_quiz("Test", settings, COPIES, key, instructions="**No** calculators.")
     for text in page_texts(test.questions if answer_sheet else test.copies):
         assert text.index("No calculators.") < text.index("One?")
 
@@ -519,10 +520,11 @@ async def test_an_arabic_course_is_printed_from_right_to_left(answer_sheet: bool
 
 
 @pytest.mark.parametrize("answer_sheet", [False, True])
-def test_the_reader_reads_a_right_to_left_page(answer_sheet: bool) -> None:
+@async_test
+async def test_the_reader_reads_a_right_to_left_page(answer_sheet: bool) -> None:
     key = quiz_of(*(choice(f"السؤال {number}", "النواة", "الغشاء", "الجدار") for number in range(6)))
     settings = PrintOptions(answer_sheet=answer_sheet)
-    test = asyncio.run(print_quiz("العلوم", settings, COPIES[:1], key, locale=get_locale("ar_EG")))
+    test = await print_quiz("العلوم", settings, COPIES[:1], key, locale=get_locale("ar_EG"))
     (page,) = write_copies(test.copies, test.layout, 1, habit=Mark.FILLED)
     with closing(ScanFile(scanner_pdf([page.image]), "scan.pdf")) as scan:
         scan.open()
@@ -543,11 +545,12 @@ async def test_labels_are_in_the_courses_language_and_problems_in_the_users() ->
 
 
 @pytest.mark.parametrize(("size", "locale"), [("A4", "en_KE"), ("Letter", "ar_EG")])
-def test_twenty_answers_of_forty_students_fit_on_ten_sides(size: PageSize, locale: str) -> None:
+@async_test
+async def test_twenty_answers_of_forty_students_fit_on_ten_sides(size: PageSize, locale: str) -> None:
     key = quiz_of(*(choice(f"Question {index}?", *"vwxyz") for index in range(20)))
     settings = PrintOptions(size, duplex=True, answer_sheet=True, sheets_per_page=4, question_papers=0)
     copies = [CopyToPrint("Maria da Conceição " * 5 + "Zulu")] * 40
-    test = asyncio.run(print_quiz("Science", settings, copies, key, locale=get_locale(locale)))
+    test = await print_quiz("Science", settings, copies, key, locale=get_locale(locale))
     assert [text.count("Zulu") for text in page_texts(test.copies)] == [4] * 10
     assert test.paper_count == 10
     image = next(render_pages(test.copies, DPI))

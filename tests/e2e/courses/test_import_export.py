@@ -320,7 +320,8 @@ async def test_an_unreadable_bank_is_not_taken_for_an_empty_one(classroom: Class
         await CourseImport(omar, course, await read(mbz)).run(ImportOptions())
 
 
-def test_later_solutions_join_their_section_in_a_rearranged_course(
+@async_test
+async def test_later_solutions_join_their_section_in_a_rearranged_course(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     omar = classroom.instructor
@@ -331,39 +332,35 @@ def test_later_solutions_join_their_section_in_a_rearranged_course(
         source = await read_course(book, scratch, choose=partial(choose_matching, searches=searches))
         await CourseImport(omar, course, source).run(ImportOptions())
 
-    async def scenario() -> None:
-        course = (await create_course(omar, COURSE)).record_id
-        await import_chapters(course, "motion", "heat")
-        ids = {item.title: item.plan_id for item in (await load_plan(omar, course)).items}
-        await move(omar, course=course, items=[ids["About “Physics”"]], before=ids["3 Heat"])
-        await import_chapters(course, "forces")
-        assert (await titles(omar, course))[-3:] == [
-            "Solutions and teaching notes",
-            "1.1 Motion: solutions and teaching notes",
-            "2.1 Forces: solutions and teaching notes",
-        ]
-
-    asyncio.run(scenario())
+    course = (await create_course(omar, COURSE)).record_id
+    await import_chapters(course, "motion", "heat")
+    ids = {item.title: item.plan_id for item in (await load_plan(omar, course)).items}
+    await move(omar, course=course, items=[ids["About “Physics”"]], before=ids["3 Heat"])
+    await import_chapters(course, "forces")
+    assert (await titles(omar, course))[-3:] == [
+        "Solutions and teaching notes",
+        "1.1 Motion: solutions and teaching notes",
+        "2.1 Forces: solutions and teaching notes",
+    ]
 
 
 @pytest.mark.parametrize("name", ["Assignments", "ASSIGNMENTS"])
-def test_an_import_does_not_repeat_a_category(classroom: Classroom, tmp_path: Path, name: str) -> None:
+@async_test
+async def test_an_import_does_not_repeat_a_category(classroom: Classroom, tmp_path: Path, name: str) -> None:
     """Canvas's default category has the same name as ours."""
     files = canvas_course()
     groups = "course_settings/assignment_groups.xml"
     files[groups] = str(files[groups]).replace(">Essays<", f">{name}<")
 
-    async def scenario() -> None:
-        checked = await read(pack(tmp_path / "history.imscc", files))
-        assert name in [category.name for category in checked.model.scheme.categories]
-        await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions())
-        scheme = await load_scheme(classroom.instructor, classroom.course)
-        assert [category_name(each).lower() for each in scheme.categories].count("assignments") == 1
-
-    asyncio.run(scenario())
+    checked = await read(pack(tmp_path / "history.imscc", files))
+    assert name in [category.name for category in checked.model.scheme.categories]
+    await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions())
+    scheme = await load_scheme(classroom.instructor, classroom.course)
+    assert [category_name(each).lower() for each in scheme.categories].count("assignments") == 1
 
 
-def test_an_import_warns_if_the_course_reads_numbers_differently(
+@async_test
+async def test_an_import_warns_if_the_course_reads_numbers_differently(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     staff = classroom.instructor
@@ -371,14 +368,11 @@ def test_an_import_warns_if_the_course_reads_numbers_differently(
     async def new_course(locale: str) -> int:
         return (await create_course(staff, replace(COURSE, locale=locale))).record_id
 
-    async def scenario() -> None:
-        spanish = await new_course("es_ES")
-        await ItemBank(staff, spanish).add([WATER])
-        await export_course(staff, course=spanish, path=tmp_path / "course.imscc")
-        source = await read(tmp_path / "course.imscc")
-        brazilian = await CourseImport(staff, await new_course("pt_BR"), source).preview()
-        assert brazilian.notes == ()
-        mexican = await CourseImport(staff, await new_course("es_MX"), source).preview()
-        assert "numbers like 1.234,5, but this course uses 1,234.5" in " ".join(mexican.notes)
-
-    asyncio.run(scenario())
+    spanish = await new_course("es_ES")
+    await ItemBank(staff, spanish).add([WATER])
+    await export_course(staff, course=spanish, path=tmp_path / "course.imscc")
+    source = await read(tmp_path / "course.imscc")
+    brazilian = await CourseImport(staff, await new_course("pt_BR"), source).preview()
+    assert brazilian.notes == ()
+    mexican = await CourseImport(staff, await new_course("es_MX"), source).preview()
+    assert "numbers like 1.234,5, but this course uses 1,234.5" in " ".join(mexican.notes)

@@ -1,6 +1,5 @@
 """Opening and closing dates on a real node: extensions, copies, posting and import."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -111,18 +110,16 @@ async def test_draft_with_dates_out_of_order_cannot_be_scheduled(classroom: Clas
         await drafts.save_draft(staff, course=classroom.course, content=content, publish_at=content.due)
 
 
-def test_import_shifts_every_date_or_reports_it(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_import_shifts_every_date_or_reports_it(classroom: Classroom, tmp_path: Path) -> None:
     backup = MoodleBackup()
     backup.section("Week 1")
     backup.add("assign", "Report", allowsubmissionsfromdate=DUE_S - 60, duedate=DUE_S, cutoffdate=DUE_S + 60)
 
-    async def scenario() -> None:
-        staff = classroom.instructor
-        (tmp_path / "unpacked").mkdir()
-        export = await read_course(pack(tmp_path / "course.mbz", backup.finish()), tmp_path / "unpacked")
-        await CourseImport(staff, classroom.course, export).run(ImportOptions(days=400))
-        due = shift_by_days(DUE_S * 1000, 400, staff.zone)[0]
-        expected = (due - MINUTE, due, due + MINUTE)
-        assert (await dates_in(staff, classroom.course))["Report"] == expected
-
-    asyncio.run(scenario())
+    staff = classroom.instructor
+    (tmp_path / "unpacked").mkdir()
+    export = await read_course(pack(tmp_path / "course.mbz", backup.finish()), tmp_path / "unpacked")
+    await CourseImport(staff, classroom.course, export).run(ImportOptions(days=400))
+    due = shift_by_days(DUE_S * 1000, 400, staff.zone)[0]
+    expected = (due - MINUTE, due, due + MINUTE)
+    assert (await dates_in(staff, classroom.course))["Report"] == expected

@@ -76,7 +76,8 @@ async def test_rescale_is_one_reversible_write_and_covers_grades_that_arrive_lat
     assert await percents(classroom) == [4498, 5000]
 
 
-def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom) -> None:
+@async_test
+async def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom) -> None:
     staff, work = classroom.instructor, classroom.assignment
 
     async def grade(title: str, points: int, possible: int) -> None:
@@ -93,17 +94,14 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
         )
         await release(classroom, work)
 
-    async def scenario() -> None:
-        await grade("Work", 1800, 2000)
-        await edit(classroom, work, points=1000)
-        assert await seen(classroom, work) == (900, 1000)
-        assert not (await preview_release(staff, assignment=work)).release_count
-        await grade("Reworded", 1600, 2000)
-        assert await seen(classroom, work) == (800, 1000)
-        await grade("Reworded", 700, 1000)
-        assert await seen(classroom, work) == (700, 1000)
-
-    asyncio.run(scenario())
+    await grade("Work", 1800, 2000)
+    await edit(classroom, work, points=1000)
+    assert await seen(classroom, work) == (900, 1000)
+    assert not (await preview_release(staff, assignment=work)).release_count
+    await grade("Reworded", 1600, 2000)
+    assert await seen(classroom, work) == (800, 1000)
+    await grade("Reworded", 700, 1000)
+    assert await seen(classroom, work) == (700, 1000)
 
 
 @async_test

@@ -107,35 +107,33 @@ async def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
     assert await conflict_notices(instructor) == await conflict_notices(classroom.admin) == []
 
 
-def test_last_edit_of_gradebook_cells_wins(
+@async_test
+async def test_last_edit_of_gradebook_cells_wins(
     classroom: Classroom, laptop: Laptop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def enter(session: Session, cells: str) -> None:
         edits = plan_paste(await load_gradebook(session, course=classroom.course), cells).edits
         assert await editing.save_edits(session, course=classroom.course, edits=edits) == []
 
-    async def run() -> None:
-        instructor = classroom.instructor
-        *_others, shared = [await add_column(classroom, title) for title in "ABC"]
-        await laptop.leave()
-        await enter(classroom.admin, "\t\t\t9")
-        await enter(await laptop.restart_offline(), "EX\t1\t1\t1\n0")
-        at_home = await laptop.restart_offline()
-        with monkeypatch.context() as flat_battery:
-            flat_battery.setattr(time, "time", lambda: 1e9)
-            await enter(at_home, "2\t2\t2\t2\n16")
-        await laptop.leave()
-        await enter(instructor, "\t\t3")
-        await laptop.sync()
-        book = await load_gradebook(instructor, course=classroom.course)
-        cells = [[editing.mark_text(cell.latest) for cell in line.cells[:4]] for line in book.lines]
-        assert cells == [["2", "2", "3", "2"], ["16", "", "", ""]]
-        assert [cell.has_conflict for cell in book.lines[0].cells[1:4]] == [False, False, True]
-        assert [len(await conflict_notices(grader)) for grader in (instructor, classroom.admin)] == [1, 1]
-        await editing.release_manual_grades(instructor, course=classroom.course, item=shared)
-        assert await conflict_notices(instructor) == []
-
-    asyncio.run(run())
+    instructor = classroom.instructor
+    *_others, shared = [await add_column(classroom, title) for title in "ABC"]
+    await laptop.leave()
+    await enter(classroom.admin, "\t\t\t9")
+    await enter(await laptop.restart_offline(), "EX\t1\t1\t1\n0")
+    at_home = await laptop.restart_offline()
+    with monkeypatch.context() as flat_battery:
+        flat_battery.setattr(time, "time", lambda: 1e9)
+        await enter(at_home, "2\t2\t2\t2\n16")
+    await laptop.leave()
+    await enter(instructor, "\t\t3")
+    await laptop.sync()
+    book = await load_gradebook(instructor, course=classroom.course)
+    cells = [[editing.mark_text(cell.latest) for cell in line.cells[:4]] for line in book.lines]
+    assert cells == [["2", "2", "3", "2"], ["16", "", "", ""]]
+    assert [cell.has_conflict for cell in book.lines[0].cells[1:4]] == [False, False, True]
+    assert [len(await conflict_notices(grader)) for grader in (instructor, classroom.admin)] == [1, 1]
+    await editing.release_manual_grades(instructor, course=classroom.course, item=shared)
+    assert await conflict_notices(instructor) == []
 
 
 @async_test

@@ -305,7 +305,8 @@ async def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Class
 
 
 @pytest.mark.parametrize("interrupted", [list_grades_by_id, list_assignment_statuses])
-def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
+@async_test
+async def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, interrupted: object
 ) -> None:
     session, run_query = classroom.instructor, classroom.instructor.query
@@ -317,12 +318,9 @@ def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
             await apply_items(session, (await rows(classroom))[0], STRONG)
         return result
 
-    async def scenario() -> None:
-        await apply_items(session, (await rows(classroom))[0], WEAK)
-        monkeypatch.setattr(session, "query", query_then_save)
-        assert (await rows(classroom))[0].saved_grade is not None
-
-    asyncio.run(scenario())
+    await apply_items(session, (await rows(classroom))[0], WEAK)
+    monkeypatch.setattr(session, "query", query_then_save)
+    assert (await rows(classroom))[0].saved_grade is not None
 
 
 @pytest.mark.parametrize("was_missing", [False, True])

@@ -158,31 +158,29 @@ async def test_raising_a_grade_after_a_late_upload_adds_no_deduction(
     assert (await load_row(room)).is_outdated, "the late version still awaits a decision"
 
 
-def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -> None:
     async def choose(index: int) -> None:
         row = await load_row(room)
         row = choose_version(row, row.versions[index].submission)
         await regrade(room.instructor, assignment=room.assignment, row=row, points=1800, feedback="")
 
-    async def scenario() -> None:
-        await submit(room, tmp_path)
-        await paste(room, "18")
-        await release(room, room.assignment)
-        await submit_late(room, tmp_path)
-        await choose(0)
-        assert await released_total(room) == 4000
-        await choose(1)
-        await paste(room, "19")
-        assert await released_total(room) == 9500
-        assert not (await load(room)).lines[0].cells[0].needs_grading
-        details = await load_assignment_details(room.students[0], assignment=room.assignment)
-        assert details.grade is not None
-        assert details.grade.is_for_earlier_version
-        assert details.deadline.work.is_graded
-        assert "which version counts" in await import_csv(room, tmp_path, points="20", version="2")
-        assert await released_total(room) == 5000
-
-    asyncio.run(scenario())
+    await submit(room, tmp_path)
+    await paste(room, "18")
+    await release(room, room.assignment)
+    await submit_late(room, tmp_path)
+    await choose(0)
+    assert await released_total(room) == 4000
+    await choose(1)
+    await paste(room, "19")
+    assert await released_total(room) == 9500
+    assert not (await load(room)).lines[0].cells[0].needs_grading
+    details = await load_assignment_details(room.students[0], assignment=room.assignment)
+    assert details.grade is not None
+    assert details.grade.is_for_earlier_version
+    assert details.deadline.work.is_graded
+    assert "which version counts" in await import_csv(room, tmp_path, points="20", version="2")
+    assert await released_total(room) == 5000
 
 
 @async_test
@@ -238,7 +236,8 @@ async def test_kept_side_of_a_conflict_keeps_its_version(room: Classroom, tmp_pa
     assert await released_total(room) == 9500
 
 
-def test_autograder_leaves_a_late_version_to_staff(room: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_autograder_leaves_a_late_version_to_staff(room: Classroom, tmp_path: Path) -> None:
     rubric = Rubric((Criterion(CRITERION_IDS[False], "Tests", CriterionKind.POINTS, 2000),))
     passed = (CaseResult(CodeTest(CaseKind.OUTPUT, "Adds"), "", CaseStatus.PASSED),)
 
@@ -246,19 +245,14 @@ def test_autograder_leaves_a_late_version_to_staff(room: Classroom, tmp_path: Pa
         line = autograding.AutogradeLine(await load_row(room), autograding.AutogradeState.NOT_SAVED, passed)
         return (await autograding.save_results(room.instructor, line, rubric, overwrite=overwrite)).state
 
-    async def scenario() -> None:
-        await rubrics.save_rubric(
-            room.instructor, course=room.course, assignment=room.assignment, rubric=rubric
-        )
-        await submit(room, tmp_path)
-        await autograde()
-        await submit_late(room, tmp_path)
-        assert await autograde() is autograding.AutogradeState.KEPT
-        assert await released_total(room) == 10_000
-        await autograde(overwrite=True)
-        assert await released_total(room) == 5000
-
-    asyncio.run(scenario())
+    await rubrics.save_rubric(room.instructor, course=room.course, assignment=room.assignment, rubric=rubric)
+    await submit(room, tmp_path)
+    await autograde()
+    await submit_late(room, tmp_path)
+    assert await autograde() is autograding.AutogradeState.KEPT
+    assert await released_total(room) == 10_000
+    await autograde(overwrite=True)
+    assert await released_total(room) == 5000
 
 
 @async_test

@@ -122,22 +122,20 @@ async def test_retry_after_a_rejection_reaches_only_that_student(classroom: Clas
     assert [await texts(student) for student in classroom.students] == [[TEXT], [TEXT]]
 
 
-def test_message_written_without_a_quorum_is_delivered_once(lab: Classroom) -> None:
+@async_test
+async def test_message_written_without_a_quorum_is_delivered_once(lab: Classroom) -> None:
     async def has_no_quorum() -> bool:
         return not (await lab.instructor.status()).quorum
 
-    async def run() -> None:
-        others = lab.school.nodes[1:]
-        for node in others:
-            node.kill()
-        await eventually(has_no_quorum)
-        assert await send(lab) == SendReport(sent=1, pending=1, repeated=0, rejected=())
-        assert (await send(lab)).repeated == 1
-        await others[0].restart()
-        (thread,) = await eventually(lambda: threads.list_course_threads(lab.instructor))
-        assert thread.text == TEXT
-
-    asyncio.run(run())
+    others = lab.school.nodes[1:]
+    for node in others:
+        node.kill()
+    await eventually(has_no_quorum)
+    assert await send(lab) == SendReport(sent=1, pending=1, repeated=0, rejected=())
+    assert (await send(lab)).repeated == 1
+    await others[0].restart()
+    (thread,) = await eventually(lambda: threads.list_course_threads(lab.instructor))
+    assert thread.text == TEXT
 
 
 @async_test

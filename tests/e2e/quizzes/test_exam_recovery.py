@@ -99,7 +99,8 @@ def test_backup_restores_submitted_and_open_attempts(
 
 
 @pytest.mark.parametrize("ending", ["submitted", "erased"])
-def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
+@async_test
+async def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
     classroom: Classroom, drawing: Path, ending: str
 ) -> None:
     (node,), student = classroom.school.nodes, classroom.students[0]
@@ -110,29 +111,26 @@ def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
         with closing(sqlite3.connect(node.data / "ledger.db")) as db:
             return linked_blob_manifests(db)
 
-    async def run() -> None:
-        quiz = await open_exam(classroom.instructor, classroom.course, [student])
-        attempt = await start_attempt(student, quiz.assignment)
-        file = await upload_response_file(student, quiz, drawing, ())
-        attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
-        (blob,) = uploaded_blobs(attempt.responses.values())
-        await attempt.checkpoint()  # There is no autosave, so nothing else refers to the file.
-        assert await linked_blobs() == [blob]
+    quiz = await open_exam(classroom.instructor, classroom.course, [student])
+    attempt = await start_attempt(student, quiz.assignment)
+    file = await upload_response_file(student, quiz, drawing, ())
+    attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
+    (blob,) = uploaded_blobs(attempt.responses.values())
+    await attempt.checkpoint()  # There is no autosave, so nothing else refers to the file.
+    assert await linked_blobs() == [blob]
 
-        async def is_deleted() -> bool:
-            with closing(BlobReader(node.data / "blobs")) as blobs:
-                return blobs.raw_manifest(blob) is None
+    async def is_deleted() -> bool:
+        with closing(BlobReader(node.data / "blobs")) as blobs:
+            return blobs.raw_manifest(blob) is None
 
-        if ending == "submitted":
-            await student.wait_for_outcome(await attempt.submit(), "")
-        else:
-            person = student.person.number
-            content = await erasure.find_personal_content(classroom.admin, person=person)
-            await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=person)
-            await eventually(is_deleted)
-        assert await linked_blobs() == []
-
-    asyncio.run(run())
+    if ending == "submitted":
+        await student.wait_for_outcome(await attempt.submit(), "")
+    else:
+        person = student.person.number
+        content = await erasure.find_personal_content(classroom.admin, person=person)
+        await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=person)
+        await eventually(is_deleted)
+    assert await linked_blobs() == []
 
 
 @pytest.mark.slow

@@ -1,6 +1,5 @@
 """Marks and reviews on a real node: key resets, erasure and disaster recovery."""
 
-import asyncio
 from unittest.mock import AsyncMock
 
 import pytest
@@ -153,7 +152,8 @@ async def test_a_batch_commits_in_order_around_a_rejected_command(classroom: Cla
     assert (await load_quiz(staff, quiz.assignment)).withdrawn == (0,)
 
 
-def test_an_answer_that_needs_review_after_a_correction_is_to_grade_again(classroom: Classroom) -> None:
+@async_test
+async def test_an_answer_that_needs_review_after_a_correction_is_to_grade_again(classroom: Classroom) -> None:
     staff = classroom.instructor
     student = classroom.students[0]
 
@@ -163,16 +163,13 @@ def test_an_answer_that_needs_review_after_a_correction_is_to_grade_again(classr
         (summary,) = (row for row in summaries if row.assignment == quiz.assignment)
         return {"to grade": summary.to_grade, "drafts": summary.drafts}
 
-    async def run() -> None:
-        key = sample_quiz("short_answer")
-        quiz = await open_exam(staff, classroom.course, key=key)
-        attempt = await start_attempt(student, quiz.assignment)
-        attempt.answer(Response(0, ("Olisipo.",)))
-        await student.wait_for_outcome(await attempt.submit(), "")
-        assert await score_and_count(quiz) == {"to grade": 0, "drafts": 1}
-        await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
-        corrected = key.corrected(0, replace(key.items[0], body=ShortAnswer(answers(Olisipo=100))))
-        await replace_answer_key(staff, quiz, await load_staff_questions(staff, quiz), corrected)
-        assert await score_and_count(quiz) == {"to grade": 1, "drafts": 0}
-
-    asyncio.run(run())
+    key = sample_quiz("short_answer")
+    quiz = await open_exam(staff, classroom.course, key=key)
+    attempt = await start_attempt(student, quiz.assignment)
+    attempt.answer(Response(0, ("Olisipo.",)))
+    await student.wait_for_outcome(await attempt.submit(), "")
+    assert await score_and_count(quiz) == {"to grade": 0, "drafts": 1}
+    await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+    corrected = key.corrected(0, replace(key.items[0], body=ShortAnswer(answers(Olisipo=100))))
+    await replace_answer_key(staff, quiz, await load_staff_questions(staff, quiz), corrected)
+    assert await score_and_count(quiz) == {"to grade": 1, "drafts": 0}

@@ -66,33 +66,31 @@ async def return_quiz(room: Classroom, quiz: QuizRow) -> None:
     await return_for_resubmission(room.instructor, row=row, grade=grade, due_ms=row.due + DAY_MS)
 
 
-def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(classroom: Classroom) -> None:
+@async_test
+async def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(classroom: Classroom) -> None:
     staff, student = classroom.instructor, classroom.students[0]
 
     async def can_read(text: bytes) -> bool:
         records = await load_records(student, QuizReview, course=classroom.course, history=True)
         return any(text in record.content.inline for record in records)
 
-    async def run() -> None:
-        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
-        await take(student, quiz, "Porto")
-        for _repeat in range(2):
-            await return_quiz(classroom, quiz)
-        assert [await can_read(text) for text in (b"Porto", b"Lisbon", b"SECRET")] == [True, False, False]
-        assert not (await scored_row(classroom, quiz)).has_unreleased_changes
-        await take(student, quiz, "Lisbon")
-        with pytest.raises(CommandRejectedError, match="no attempts left"):
-            await take(student, quiz)
-        row = await scored_row(classroom, quiz)
-        assert [grade and grade.points for grade in (row.released_grade, row.saved_grade)] == [0, 200]
-        await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
-        await eventually(lambda: can_read(b"SECRET"))
+    quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+    await take(student, quiz, "Porto")
+    for _repeat in range(2):
         await return_quiz(classroom, quiz)
-        await withdraw_resubmission(staff, row=row)
-        with pytest.raises(CommandRejectedError, match="no attempts left"):
-            await take(student, quiz)
-
-    asyncio.run(run())
+    assert [await can_read(text) for text in (b"Porto", b"Lisbon", b"SECRET")] == [True, False, False]
+    assert not (await scored_row(classroom, quiz)).has_unreleased_changes
+    await take(student, quiz, "Lisbon")
+    with pytest.raises(CommandRejectedError, match="no attempts left"):
+        await take(student, quiz)
+    row = await scored_row(classroom, quiz)
+    assert [grade and grade.points for grade in (row.released_grade, row.saved_grade)] == [0, 200]
+    await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+    await eventually(lambda: can_read(b"SECRET"))
+    await return_quiz(classroom, quiz)
+    await withdraw_resubmission(staff, row=row)
+    with pytest.raises(CommandRejectedError, match="no attempts left"):
+        await take(student, quiz)
 
 
 @async_test

@@ -155,7 +155,8 @@ async def test_nodes_and_classmates_learn_neither_skills_nor_results(classroom: 
             await save_record(forger, PracticeResults(()), course=classroom.course, student=mia.person.number)
 
 
-def test_results_move_with_the_student_to_another_group(classroom: Classroom) -> None:
+@async_test
+async def test_results_move_with_the_student_to_another_group(classroom: Classroom) -> None:
     async def add_assistant(name: str) -> Session:
         invitation = await people.add_person(
             classroom.admin, person=people.NewPerson(name, name.title(), Role.INSTRUCTOR)
@@ -175,24 +176,21 @@ def test_results_move_with_the_student_to_another_group(classroom: Classroom) ->
         )
         await Rewrapper(omar).run()
 
-    async def run() -> None:
-        mia, yusuf = classroom.students
-        tom, una = await add_assistant("tom"), await add_assistant("una")
-        await assign(tom, mia)
-        await assign(una, yusuf)
-        await miss_fractions(classroom)
-        assert await class_tallies(tom, classroom.course) == {"Fractions": MISSED}
-        assert await class_tallies(una, classroom.course) == {}
-        assert await can_decrypt(una, await stored_rows(classroom)) == [False]
-        await assign(tom)
-        await assign(una, yusuf, mia)
-        await practise(mia, classroom.course, "Powers", is_correct=True)
-        assert await class_tallies(una, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
-        # Keys are never removed, so Tom keeps what he could already read, but gets nothing new.
-        assert await can_decrypt(tom, await stored_rows(classroom)) == [True, False]
-        assert await class_tallies(tom, classroom.course) == {}
-
-    asyncio.run(run())
+    mia, yusuf = classroom.students
+    tom, una = await add_assistant("tom"), await add_assistant("una")
+    await assign(tom, mia)
+    await assign(una, yusuf)
+    await miss_fractions(classroom)
+    assert await class_tallies(tom, classroom.course) == {"Fractions": MISSED}
+    assert await class_tallies(una, classroom.course) == {}
+    assert await can_decrypt(una, await stored_rows(classroom)) == [False]
+    await assign(tom)
+    await assign(una, yusuf, mia)
+    await practise(mia, classroom.course, "Powers", is_correct=True)
+    assert await class_tallies(una, classroom.course) == {"Fractions": MISSED, "Powers": RIGHT}
+    # Keys are never removed, so Tom keeps what he could already read, but gets nothing new.
+    assert await can_decrypt(tom, await stored_rows(classroom)) == [True, False]
+    assert await class_tallies(tom, classroom.course) == {}
 
 
 @async_test

@@ -213,14 +213,15 @@ def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) -> None:
     assert findings(0) == ["fault: The backup folder has no usable backup."]
 
 
-def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
+@async_test
+async def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
     plans.save(tmp_path, BackupPlan(elsewhere=True))
 
     async def call(_: object, timeout_s: float) -> BackupState:
         return make_scheduler(tmp_path, at(9)).state()
 
     link: Any = SimpleNamespace(call=call)
-    (finding,) = asyncio.run(node_checks.check_backup(link))
+    (finding,) = await node_checks.check_backup(link)
     assert finding.what == "No computer has reported a backup in the last two days."
 
 
@@ -266,7 +267,10 @@ async def test_cancelled_backup_is_not_a_failure(tmp_path: Path, monkeypatch: py
     assert not scheduler.state().overdue
 
 
-def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_concurrent_listings_share_one_subprocess(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     started = tmp_path / "started"
     listing = BackupInfo("backup-1.list", "", "Hill School", 2, 7, 1, CONTENTS)
     code = (
@@ -276,19 +280,16 @@ def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: p
     stub_subprocess(monkeypatch, code)
     plans.save(tmp_path, BackupPlan(SHARE, 2, 3))
 
-    async def run() -> None:
-        scheduler = make_scheduler(tmp_path, at(1))
-        assert await asyncio.gather(*(scheduler.list_backups() for _ in range(9))) == [(listing,)] * 9
-        assert started.read_text() == "x"
-        assert await scheduler.list_backups() == (listing,)
-        assert started.read_text() == "xx", "listings are not cached"
-        task = asyncio.get_running_loop().create_task(scheduler.list_backups())
-        await asyncio.sleep(0)
-        await scheduler.close()
-        with pytest.raises(asyncio.CancelledError):
-            await task
-
-    asyncio.run(run())
+    scheduler = make_scheduler(tmp_path, at(1))
+    assert await asyncio.gather(*(scheduler.list_backups() for _ in range(9))) == [(listing,)] * 9
+    assert started.read_text() == "x"
+    assert await scheduler.list_backups() == (listing,)
+    assert started.read_text() == "xx", "listings are not cached"
+    task = asyncio.get_running_loop().create_task(scheduler.list_backups())
+    await asyncio.sleep(0)
+    await scheduler.close()
+    with pytest.raises(asyncio.CancelledError):
+        await task
 
 
 @pytest.mark.parametrize(

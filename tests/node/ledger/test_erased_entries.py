@@ -1,6 +1,5 @@
 """An erased entry is applied only with a committed purge. Otherwise its content is fetched."""
 
-import asyncio
 from types import SimpleNamespace
 from typing import Any
 
@@ -28,6 +27,7 @@ from tests.node.ledger.signed_log import FakeHost, SignedLog, make_monitor
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.school.sample_commands import Scenario, scenario
 from tests.school.world import ADMIN, MACHINE_A, fake_encrypted_item
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 __all__ = ["scenario"]
@@ -120,7 +120,8 @@ def test_uncommitted_purge_is_ignored(scenario: Scenario, monkeypatch: pytest.Mo
     assert replica.ledger.applied == index + 1
 
 
-def test_withheld_content_is_fetched_from_a_peer() -> None:
+@async_test
+async def test_withheld_content_is_fetched_from_a_peer() -> None:
     """Only a payload that matches the hash chain is accepted."""
     school = LogBuilder()
     invitation = SigningKey(school.bytes32()).public
@@ -129,32 +130,29 @@ def test_withheld_content_is_fetched_from_a_peer() -> None:
     original = school.entries[-1]
     other = encode_payload(school.sign(school.admin, Void()).raw)
 
-    async def scenario() -> None:
-        async with connected_endpoints(1, 2, 3, 4) as nodes:
-            replicas = [LedgerReplica() for _ in nodes]
-            erased = _forged(original, encode(()))
-            for replica, last in zip(replicas, (erased, erased, original, original), strict=True):
-                replica.apply([*school.entries[:-1], last])
-            replicas[2].log[index] = replace(original, payload=other)
-            hosts = [
-                FakeHost(replica, station.transport, station.number)
-                for station, replica in zip(nodes, replicas, strict=True)
-            ]
-            nodes[0].transport.online_peers = lambda: (2, 3, 4)  # type: ignore[method-assign]
-            monitors = [make_monitor(host, {}) for host in hosts]
-            for _ in range(GRACE_TICKS + 1):
-                assert ErasedPayload.parse(replicas[0].log[index].payload), "the purge may still arrive"
-                monitors[0].tick()
-            assert f"Log entry {index}" in hosts[0].alarms[Alarm.CONTENT_MISSING].message
-            await eventually(lambda: replicas[0].log[index] == original)
-            replicas[0].apply([replicas[0].log[index]])
+    async with connected_endpoints(1, 2, 3, 4) as nodes:
+        replicas = [LedgerReplica() for _ in nodes]
+        erased = _forged(original, encode(()))
+        for replica, last in zip(replicas, (erased, erased, original, original), strict=True):
+            replica.apply([*school.entries[:-1], last])
+        replicas[2].log[index] = replace(original, payload=other)
+        hosts = [
+            FakeHost(replica, station.transport, station.number)
+            for station, replica in zip(nodes, replicas, strict=True)
+        ]
+        nodes[0].transport.online_peers = lambda: (2, 3, 4)  # type: ignore[method-assign]
+        monitors = [make_monitor(host, {}) for host in hosts]
+        for _ in range(GRACE_TICKS + 1):
+            assert ErasedPayload.parse(replicas[0].log[index].payload), "the purge may still arrive"
             monitors[0].tick()
-            assert replicas[0].ledger.applied == index
-            assert not hosts[0].alarms
-            for monitor in monitors:
-                await monitor.close()
-
-    asyncio.run(scenario())
+        assert f"Log entry {index}" in hosts[0].alarms[Alarm.CONTENT_MISSING].message
+        await eventually(lambda: replicas[0].log[index] == original)
+        replicas[0].apply([replicas[0].log[index]])
+        monitors[0].tick()
+        assert replicas[0].ledger.applied == index
+        assert not hosts[0].alarms
+        for monitor in monitors:
+            await monitor.close()
 
 
 def test_voter_accepts_erased_entry_only_if_another_voter_applied_it() -> None:

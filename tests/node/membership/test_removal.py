@@ -26,6 +26,7 @@ from lms_desktop.school.people.people import PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.outbox.items import PENDING, fill_outbox
+from tests.support.async_tests import async_test
 
 
 @pytest.fixture
@@ -82,27 +83,23 @@ def test_only_a_valid_administrator_removal_raises_the_alarm(replica: LedgerRepl
     assert (lifecycle.state, len(alarms)) == (MachineState.REMOVED, 1)
 
 
-def test_stale_machine_rejoins_with_a_provisioning_file(tmp_path: Path, replica: LedgerReplica) -> None:
+@async_test
+async def test_stale_machine_rejoins_with_a_provisioning_file(tmp_path: Path, replica: LedgerReplica) -> None:
     school = LogBuilder()
     replica.apply(school.entries)
 
-    async def run() -> None:
-        lifecycle = Lifecycle(MachineState.LEFT_BEHIND)
-        handler, alarms = make_handler(school, replica, lifecycle, tmp_path)
-        handler._rejoin_if_provisioned()
-        assert not (tmp_path / archive.MARKER_FILE).exists(), "there is no provisioning file yet"
-        seeds = (Seed("10.0.0.2", 1, 2, bytes(32)),)
-        (tmp_path / PROVISIONING_FILE).write_bytes(
-            Provisioning(school.cluster_id, seeds, bytes(32)).to_json()
-        )
-        handler.start()
-        async with asyncio.timeout(60):
-            await lifecycle.wait_for_stop()
-        assert (tmp_path / archive.MARKER_FILE).exists()
-        await handler.close()
-        assert not alarms
-
-    asyncio.run(run())
+    lifecycle = Lifecycle(MachineState.LEFT_BEHIND)
+    handler, alarms = make_handler(school, replica, lifecycle, tmp_path)
+    handler._rejoin_if_provisioned()
+    assert not (tmp_path / archive.MARKER_FILE).exists(), "there is no provisioning file yet"
+    seeds = (Seed("10.0.0.2", 1, 2, bytes(32)),)
+    (tmp_path / PROVISIONING_FILE).write_bytes(Provisioning(school.cluster_id, seeds, bytes(32)).to_json())
+    handler.start()
+    async with asyncio.timeout(60):
+        await lifecycle.wait_for_stop()
+    assert (tmp_path / archive.MARKER_FILE).exists()
+    await handler.close()
+    assert not alarms
 
 
 @pytest.mark.parametrize("epoch", [1, 2], ids=["the same epoch", "a later one"])

@@ -1,6 +1,5 @@
 """Disaster recovery: only an administrator's RESTART entry can start a new epoch."""
 
-import asyncio
 import contextlib
 import shutil
 from collections.abc import Callable
@@ -35,6 +34,7 @@ from lms_desktop.trust.primitives import SigningKey
 from tests.node.epochs import INCARNATION, MACHINE, announce, make_notifier, recovery_command
 from tests.node.fake_registry import FakeRegistry
 from tests.node.log_builder import LedgerReplica, LogBuilder
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
@@ -173,7 +173,8 @@ def test_machine_keeps_its_records_until_someone_confirms(replica: LedgerReplica
     assert lifecycle.state is MachineState.MEMBER
 
 
-def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
+@async_test
+async def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
     timeouts = Timeouts(epoch_notice_interval_s=0.0, epoch_notice_poll_s=0.0)
     school, notified, rounds = LogBuilder(), list[int](), list[int]()
     school.add_machine("B", 4)
@@ -212,30 +213,25 @@ def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
     sender: Any = SimpleNamespace(send=send)
     notifier = EpochNotifier(me, host, sender, Lifecycle(MachineState.MEMBER), cast(Any, None))
 
-    async def run() -> None:
-        notifier.start()
-        await eventually(lambda: len(notified) >= 6)
-        await notifier.close()
-
-    asyncio.run(run())
+    notifier.start()
+    await eventually(lambda: len(notified) >= 6)
+    await notifier.close()
     assert notified[:6] == [2, 4, 6, 2, 4, 6]
     assert len(rounds) >= 3
 
 
-def test_included_machine_follows_into_the_new_epoch(tmp_path: Path, replica: LedgerReplica) -> None:
+@async_test
+async def test_included_machine_follows_into_the_new_epoch(tmp_path: Path, replica: LedgerReplica) -> None:
     school = LogBuilder()
     replica.apply(school.entries)
     command = school.sign(
         school.admin, structs.replace(recovery_command(school, machine=9), retained_machines=(2,))
     )
 
-    async def follow() -> None:
-        lifecycle = Lifecycle(MachineState.MEMBER)
-        notifier = make_notifier(first_epoch(school), replica, AlarmRegistry(), lifecycle, tmp_path)
-        announce(notifier, school, command)
-        assert lifecycle.state is MachineState.REBUILDING
-
-    asyncio.run(follow())
+    lifecycle = Lifecycle(MachineState.MEMBER)
+    notifier = make_notifier(first_epoch(school), replica, AlarmRegistry(), lifecycle, tmp_path)
+    announce(notifier, school, command)
+    assert lifecycle.state is MachineState.REBUILDING
     pending = cluster_file.load_cluster_info(tmp_path / archive.RESYNC_FOLDER)
     assert pending is not None
     assert (pending.epoch, pending.machine, pending.epoch_id) == (2, 2, envelope_hash(command.raw)[:16])

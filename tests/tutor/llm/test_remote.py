@@ -22,6 +22,7 @@ from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.support.async_tests import async_test
 from tests.support.timeouts import WAIT_S
 from tests.support.tutor.model_server import DONE, stub_server
 from tests.tutor.llm.support import ANSWER, SOURCE, generate, make_prompt, run_generator
@@ -150,7 +151,8 @@ def test_silent_server_times_out() -> None:
             generate(RemoteBackend(config, timeout_s=0.05), make_prompt("Why?"))
 
 
-def test_closing_a_stream_disconnects_so_that_the_server_stops() -> None:
+@async_test
+async def test_closing_a_stream_disconnects_so_that_the_server_stops() -> None:
     disconnected = asyncio.Event()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -159,15 +161,12 @@ def test_closing_a_stream_disconnects_so_that_the_server_stops() -> None:
             await reader.read()
         disconnected.set()
 
-    async def scenario() -> None:
-        async with await asyncio.start_server(serve, "127.0.0.1") as listener:
-            config = EndpointConfig(f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}", "any")
-            chunks = RemoteBackend(config).stream(make_prompt("Why?"))
-            await anext(chunks)
-            await chunks.aclose()
-            await asyncio.wait_for(disconnected.wait(), WAIT_S)
-
-    asyncio.run(scenario())
+    async with await asyncio.start_server(serve, "127.0.0.1") as listener:
+        config = EndpointConfig(f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}", "any")
+        chunks = RemoteBackend(config).stream(make_prompt("Why?"))
+        await anext(chunks)
+        await chunks.aclose()
+        await asyncio.wait_for(disconnected.wait(), WAIT_S)
 
 
 @pytest.mark.parametrize(
