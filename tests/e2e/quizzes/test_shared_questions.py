@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.courses import copy
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import PlanItem, load_plan
@@ -19,6 +20,8 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.bank.shared_questions import SharingReview
 from lms_desktop.client.records import delete_records, load_records
+from lms_desktop.school.audit.audit import list_erasable_entries
+from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -146,6 +149,17 @@ async def test_an_unreadable_key_stops_practice_but_not_an_exam(classroom: Class
     with pytest.raises(InvalidInputError, match="“Final” is not available"):
         await publish(bank, REVISION)
     assert "“Revision” is not available" in await publish(bank, FINAL)
+
+
+@async_test
+async def test_an_erased_quiz_does_not_stop_practice(classroom: Classroom) -> None:
+    bank, _secret = await fill_bank(classroom)
+    await publish(bank, FINAL)
+    rows = await classroom.admin.query(list_erasable_entries, bank.session.person.number)
+    published = [row.position for row in rows if row.kind == AssignmentPublish.KIND]
+    await erase(classroom.admin, entries=published, reason="Names a student")
+    assert await publish(bank, REVISION) == ""
+    assert await revealed(bank) == {"Lima", "Bamako"}
 
 
 @async_test
