@@ -21,6 +21,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.tutor import tutor
 from lms_desktop.gateway.hub import Hub
 from lms_desktop.gateway.limits import DAY_S, MAX_FRAME_BYTES, GatewayLimits, Rate
+from lms_desktop.gateway.security_log import SecurityEvent
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH, Challenge, Refusal, SignIn
 from lms_desktop.protocol.rpc import Request, ResponseT, encode_call
@@ -96,6 +97,19 @@ async def test_only_a_paired_browser_with_a_fresh_proof_signs_in(classroom: Clas
         await save_access_settings(admin, replace(settings, school_sign_in=True))
         await grant_device(student, other, DeviceKind.SCHOOL_ACCOUNT, "Home folder")
         assert await refusal_of(sign_in(home, other)) == Refusal.NOT_PAIRED
+
+
+@async_test
+async def test_choosing_the_same_file_again_raises_no_security_event(
+    classroom: Classroom, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    path = write_work(tmp_path, "essay")
+    await submit_file(classroom.students[0], classroom.assignment, path)
+    async with open_home(classroom) as home:
+        phone = await home.pair(classroom.students[0])
+        prepared = await submit.prepare_submission(phone, assignment=classroom.assignment, paths=[path])
+    assert prepared.is_unchanged
+    assert SecurityEvent.FORBIDDEN_CALL not in caplog.text
 
 
 @async_test

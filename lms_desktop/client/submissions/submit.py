@@ -251,10 +251,14 @@ async def prepare_submission(
 
 async def _allow_replacing_lost_files(session: Session, prepared: PreparedSubmission) -> PreparedSubmission:
     """Stop counting a selection as unchanged if the school has lost the files of the previous version."""
-    if prepared.previous is not None and prepared.is_unchanged:
-        with contextlib.suppress(NodeRequestError):  # A gateway does not answer this.
-            if await session.link.call(IsBlobLost(prepared.previous.manifest)):
-                return dataclasses.replace(prepared, previous_files=())
+    if prepared.previous is None or not prepared.is_unchanged:
+        return prepared
+    node = session.link.node
+    if node is None or node.remote:  # a gateway would log the request as forbidden
+        return prepared
+    with contextlib.suppress(NodeRequestError):
+        if await session.link.call(IsBlobLost(prepared.previous.manifest)):
+            return dataclasses.replace(prepared, previous_files=())
     return prepared
 
 
