@@ -9,16 +9,13 @@ first course. If sentence-transformers is installed, `plain_search` is measured 
     unanswerable_warned_pct   The same for questions that it does not answer.
     first_median_chars        The length of the first passage.
     answer_cpu_s              The mean CPU time per question, on ONNX Runtime and without a language model.
-
-If the folder has `generated.jsonl`, the grounding check is measured on it too (see `count_accepted`).
 """
 
 import importlib.util
-import json
 import os
 import tempfile
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from itertools import islice
@@ -28,10 +25,7 @@ from typing import NamedTuple
 from unittest import mock
 
 from lms_desktop.protocol.question_lists import TrialQuestion
-from lms_desktop.trust.tutor_messages import QuotedPassage
-from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.retrieval.bert import BACKEND_VARIABLE
-from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.standalone import Trial, load_trial_course
 from tests.bench.tutor.question_sets import MarkedCourse, MarkedQuestion, read_courses
 
@@ -56,8 +50,6 @@ def measure(quick: bool, folder: Path) -> dict[str, float]:
     if not courses:
         return {}
     metrics = summarize([response for course in courses for response in ask(course)])
-    if (folder / "generated.jsonl").exists():
-        metrics |= count_accepted(folder / "generated.jsonl")
     if importlib.util.find_spec("sentence_transformers"):
         from tests.bench.tutor import plain_search
 
@@ -105,19 +97,3 @@ def summarize(responses: Sequence[Response]) -> dict[str, float]:
         metrics[f"{name}_pct"] = 100 * sum(flags) / len(flags)
         metrics[f"{name}_count"] = len(flags)
     return metrics
-
-
-def count_accepted(path: Path) -> Counter[str]:
-    """Count a model's recorded sentences by label, and those of them that the grounding check accepts.
-
-    Each line of the file has the `passage` that the model read, and lists of its `supported` and
-    `unsupported` sentences.
-    """
-    encoder = load_encoder(prefer_addon=False)
-    counts: Counter[str] = Counter()
-    for row in map(json.loads, path.read_bytes().splitlines()):
-        checker = GroundingChecker([QuotedPassage(1, 1, row["passage"], 0)], encoder, {})
-        for label in ("supported", "unsupported"):
-            counts[f"{label}_count"] += len(row[label])
-            counts[f"{label}_accepted_count"] += sum(checker.check(sentence) == 1 for sentence in row[label])
-    return counts
