@@ -19,7 +19,7 @@ def check_coverage(
 
     A match is weak if its score is low, or if the course lacks a key word of the question. An informal
     question, or a follow-up such as "but why", scores low anyway, so only its words count. A message that may
-    be off topic stays borderline, unless a passage matches it.
+    be off topic stays borderline, unless a passage matches it and the course has its key words.
     """
     on_topic = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
     weak_match = replace(on_topic, reason=RelevanceReason.WEAK_MATCH)
@@ -29,8 +29,8 @@ def check_coverage(
         return decision
     if decision.reason == RelevanceReason.FOLLOW_UP:
         return weak_match if has_missing_words else decision
-    if evidence.logit > calibration.answers:
-        return weak_match if has_missing_words else on_topic
+    if evidence.logit > calibration.answers and not has_missing_words:
+        return on_topic
     if evidence.is_literal:
         return weak_match
     is_unrelated = evidence.logit < calibration.unrelated and not evidence.is_informal

@@ -57,11 +57,17 @@ _TOP_K: Final = 3
 
 
 def relevance_metrics(questions: Sequence[Question], results: Sequence[Classification]) -> dict[str, float]:
-    """Return `*_passed_pct`, `*_borderline_pct`, `*_refused_pct` and `*_count` for each question group."""
+    """Return `*_passed_pct`, `*_borderline_pct`, `*_refused_pct` and `*_count` for each question group.
+
+    `*_weak_match_pct` is the share that passed with a warning, and is included in `*_passed_pct`.
+    """
     metrics: dict[str, float] = {}
     for group, is_member in GROUPS.items():
         pairs = zip(questions, results, strict=True)
-        counts = Counter(result.decision.verdict for question, result in pairs if is_member(question))
+        decisions = [result.decision for question, result in pairs if is_member(question)]
+        counts = Counter(decision.verdict for decision in decisions)
+        warned = sum(decision.reason == RelevanceReason.WEAK_MATCH for decision in decisions)
+        metrics[f"{group}_weak_match_pct"] = 100 * warned / counts.total()
         for name, status in _STATUSES.items():
             metrics[f"{group}_{name}_pct"] = 100 * counts[status] / counts.total()
         metrics[f"{group}_count"] = counts.total()

@@ -22,7 +22,8 @@ def make_decision(reason: str) -> RelevanceChecked:
     [
         (0.0, False, "weak_match", "on_topic"),
         (0.0, False, "unsure", "on_topic"),
-        (0.0, True, "unsure", "weak_match"),
+        (0.0, True, "on_topic", "weak_match"),
+        (0.0, True, "unsure", "unsure"),
         (-1.0, False, "weak_match", "weak_match"),
         (-1.0, False, "on_topic", "on_topic"),
         (-1.0, True, "on_topic", "weak_match"),
