@@ -156,7 +156,7 @@ class TaskHelp:
         passages = select_quotes(self.hits, 1)
         if level > 1 and passages:
             return RelevanceReason.BIGGER_HINT, passages
-        page_references = (replace(source, quote="") for source in passages)
+        page_references = (replace(source, quote="", emphasis=None) for source in passages)
         return RelevanceReason.HINT, (*self._starting_point(), *page_references)
 
     def _starting_point(self) -> tuple[QuotedPassage, ...]:

@@ -43,6 +43,7 @@ def test_hints_escalate_up_to_allowed_level(course: CourseIndex, encoder: Encode
     assert (reference.document, reference.quote) == (INTEREST, ""), (
         "the first hint cites a page without quoting it"
     )
+    assert reference.emphasis is None
     reason, (passage,) = task_help.next_hint(hints_given=1, max_level=3)
     assert (reason, passage.document) == (RelevanceReason.BIGGER_HINT, INTEREST)
     assert passage.quote
