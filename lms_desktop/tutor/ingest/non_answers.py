@@ -21,6 +21,7 @@ _MAX_OPTION_DISTANCE: Final = 8  # sentences from a question to its first option
 
 _QUESTION: Final = re.compile(r"[?؟？][\"'”»)\s]*$|_{4}")
 _LIST_ITEM: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—\uf0a7\uf0b7-]\s|\(?\d+(?:\.\d+)*[.)]?\s")
+_LATER_ITEM: Final = re.compile(r"\(?(?:[2-9]|[1-9]\d{1,2})[.)]\s")  # item 1 may be an answer's first step
 _OPTION: Final = re.compile(r"\W*[A-Ea-e1-5][.):]\s")
 _OPTION_LETTERS: Final = ("abcdef", "ABCDEF", "أبجده", "कखगघ")
 _LETTER_MARKER: Final = re.compile(r"(?:^\W{0,3}|\s\()([^\W\d_])[.):]\s|\s([^\W\d_])\)\s", re.MULTILINE)
@@ -63,6 +64,20 @@ _ASKS_FOR_OVERVIEW: Final = re.compile(
 def is_question(sentence: str) -> bool:
     """Return whether a sentence ends in a question mark or has a blank to fill in."""
     return bool(_QUESTION.search(sentence))
+
+
+def introduces_answer(passage: Passage, index: int) -> bool:
+    """Return whether one of a passage's `non_answers` is a lone question that the next sentence answers.
+
+    In a numbered list of exercises, the statement after a question only sets up the next exercise. A single
+    question does not make such a list, because a step of a method can end in one.
+    """
+    following = index + 1
+    is_lone = following < len(passage.sentences) and passage.non_answers.isdisjoint((index - 1, following))
+    if not is_lone or not is_question(passage.sentence(index)):
+        return False
+    ends_item = _LATER_ITEM.match(passage.sentence(following)) and not passage.continued_lines()[following]
+    return not ends_item or len(passage.non_answers) == 1
 
 
 def asks_for_overview(question: str) -> bool:

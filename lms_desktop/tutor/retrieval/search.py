@@ -16,7 +16,7 @@ import numpy as np
 from lms_desktop.text.content_roles import ContentRole
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
-from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_question
+from lms_desktop.tutor.ingest.non_answers import asks_for_overview, introduces_answer
 from lms_desktop.tutor.ingest.quoting import fits_in_quote, markdown_span
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -149,17 +149,10 @@ def quotable_sentences(passage: Passage) -> list[int]:
 
     These are the sentences outside `non_answers`, and any lone question that introduces one of them.
     """
-    skipped = passage.non_answers
-    count = len(passage.sentences)
     return [
         index
-        for index in range(count)
-        if index not in skipped
-        or (
-            index + 1 < count
-            and skipped.isdisjoint((index - 1, index + 1))
-            and is_question(passage.sentence(index))
-        )
+        for index in range(len(passage.sentences))
+        if index not in passage.non_answers or introduces_answer(passage, index)
     ]
 
 

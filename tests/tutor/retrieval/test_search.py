@@ -162,6 +162,33 @@ def test_question_never_opens_a_quote(word: str) -> None:
     assert quote_around(passage, word).quote == answer
 
 
+def test_quote_does_not_run_on_into_numbered_questions() -> None:
+    explanation = "Nurseries plant out corals that stand more heat."
+    questions = [
+        "1. Why does a reef grow best in clear water?",
+        "2. An atoll has a deep lagoon. What stands under it?",
+        "3. A reef is too warm for six weeks. What happens to it?",
+    ]
+    page = "\n".join([explanation, "8. Check yourself", *questions, "Answers. (1) Its algae need light."])
+    (passage,) = mark_non_answers(chunk_page(1, 1, page))
+    assert quote_around(passage, "Nurseries").quote == explanation
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Why do divers count corals? Reefs change slowly. How is the counting done?\n1. Lay out a line.",
+        "Why do divers count corals? Reefs change slowly. How many divers are needed? 10. That is enough.",
+        "1. Look at each coral. Has it turned white?\n2. Count those that have, and those that have not.",
+    ],
+    ids=["first step", "number", "question in a step"],
+)
+def test_quote_runs_on_through_a_question_that_is_no_exercise(text: str) -> None:
+    page = f"Surveys show whether a reef recovers.\n{text}"
+    (passage,) = mark_non_answers(chunk_page(1, 1, page))
+    assert quote_around(passage, "Surveys").quote.split() == page.split()
+
+
 def test_list_is_quoted_to_its_last_item() -> None:
     items = [f"• Zone {number} lies a little deeper and gets less light than the last" for number in range(8)]
     (passage,) = chunk_page(1, 1, "\n".join(["A reef has the following parts:", *items]))
