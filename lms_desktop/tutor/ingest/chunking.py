@@ -185,6 +185,7 @@ class Passage:
         layout: `text` with its original whitespace, which records code, tables and paragraphs.
         times_ms: For subtitles, the offset in the recording at which each sentence starts.
         non_answers: Indices of the sentences that explain nothing (see `mark_non_answers`).
+        multiple_choice: Those of `non_answers` that are a multiple-choice question or its options.
         block: Its place in the document's structure, or None if the document declares no roles.
     """
 
@@ -197,6 +198,7 @@ class Passage:
     layout: str = ""
     times_ms: tuple[int, ...] = ()
     non_answers: frozenset[int] = field(default=frozenset(), compare=False)
+    multiple_choice: frozenset[int] = field(default=frozenset(), compare=False)
     block: RoleBlock | None = None
 
     @property

@@ -92,12 +92,16 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
         if file[0].block is not None:
             yield from (replace(passage, non_answers=_declared_non_answers(passage)) for passage in file)
             continue
-        marked = _find_non_answers(file)
+        marked, multiple_choice = _find_non_answers(file)
         first = 0
         for passage in file:
             count = len(passage.sentences)
             yield replace(
-                passage, non_answers=frozenset(index for index in range(count) if first + index in marked)
+                passage,
+                non_answers=frozenset(index for index in range(count) if first + index in marked),
+                multiple_choice=frozenset(
+                    index for index in range(count) if first + index in multiple_choice
+                ),
             )
             first += count
 
@@ -118,8 +122,11 @@ def _declared_non_answers(passage: Passage) -> frozenset[int]:
     return frozenset(marked)
 
 
-def _find_non_answers(file: Sequence[Passage]) -> set[int]:
-    """Return the indices of the sentences that explain nothing, counted through all of a file's passages."""
+def _find_non_answers(file: Sequence[Passage]) -> tuple[set[int], set[int]]:
+    """Return the indices of the sentences that explain nothing, and of those in multiple-choice questions.
+
+    Sentences are counted through all of a file's passages.
+    """
     sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
     spans = [(passage, *span) for passage in file for span in passage.sentences]
     pages = [passage.page for passage, _start, _end in spans]
@@ -128,14 +135,14 @@ def _find_non_answers(file: Sequence[Passage]) -> set[int]:
         for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
     ]
     continues_line = [flag for passage in file for flag in passage.continued_lines()]
-    marked = {*_find_overviews(prose, pages), *_find_exercises(prose)}
-    marked.update(_find_options(prose, pages, continues_line))
+    multiple_choice = set(_find_options(prose, pages, continues_line))
+    marked = {*_find_overviews(prose, pages), *_find_exercises(prose), *multiple_choice}
     _spread_to_imperatives(sentences, marked)
     marked.update(list(_find_bare_headings(prose, pages, marked)))
     for index, (passage, start, end) in enumerate(spans):
         if passage.is_code(start, end, only_output=True):
             marked.add(index)
-    return marked
+    return marked, multiple_choice
 
 
 def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:

@@ -91,7 +91,7 @@ def retrieve(
         cosines = sentence_scores[course.sentence_slice(row)].tolist()
         passage = course.passages[row]
         if asks_for_overview(query):
-            passage = replace(passage, non_answers=frozenset())
+            passage = replace(passage, non_answers=passage.multiple_choice)  # most options are false
         hits.append(Hit(passage, float(best[row]), tuple(cosines)))
     return hits
 

@@ -139,6 +139,22 @@ def test_dense_and_lexical_scores_are_combined() -> None:
     assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 2, {3})] == [2, 4]
 
 
+def test_request_for_topics_shows_objectives_but_no_options() -> None:
+    objectives = "Learning objectives\n\n1. Know how water enters a cell.\n2. Use a microscope safely."
+    exercise = "What moves in osmosis?\n\na) Salt moves into the cell.\nb) Nothing moves at all."
+    (passage,) = mark_non_answers(chunk_page(1, 1, f"{objectives}\n\n{exercise}"))
+    vectors = np.ones((len(passage.sentences), 1), np.float32)
+    course = CourseIndex(
+        (passage,),
+        VectorStack([vectors[:1]]),
+        VectorStack([vectors]),
+        np.zeros(len(vectors), np.int32),
+        Bm25Index([passage.text]),
+    )
+    (source,) = select_quotes(retrieve(course, "Which topics do we cover?", vectors[0], 1))
+    assert source.quote == objectives
+
+
 def quote_around(passage: Passage, word: str) -> QuotedPassage:
     scores = tuple(float(word in sentence) for sentence in passage.sentences_with_lines())
     return select_quotes([Hit(passage, 1.0, scores)])[0]
