@@ -21,6 +21,7 @@ _MAX_OPTION_DISTANCE: Final = 8  # sentences from a question to its first option
 
 _QUESTION: Final = re.compile(r"[?؟？][\"'”»)\s]*$|_{4}")
 _LIST_ITEM: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—\uf0a7\uf0b7-]\s|\(?\d+(?:\.\d+)*[.)]?\s")
+_LATER_ITEM: Final = re.compile(r"\(?(?:[2-9]|[1-9]\d{1,2})[.)]\s")  # item 1 may be an answer's first step
 _OPTION: Final = re.compile(r"\W*[A-Ea-e1-5][.):]\s")
 _OPTION_LETTERS: Final = ("abcdef", "ABCDEF", "أبجده", "कखगघ")
 _LETTER_MARKER: Final = re.compile(r"(?:^\W{0,3}|\s\()([^\W\d_])[.):]\s|\s([^\W\d_])\)\s", re.MULTILINE)
@@ -65,6 +66,20 @@ def is_question(sentence: str) -> bool:
     return bool(_QUESTION.search(sentence))
 
 
+def introduces_answer(passage: Passage, index: int) -> bool:
+    """Return whether one of a passage's `non_answers` is a lone question that the next sentence answers.
+
+    In a numbered list of exercises, the statement after a question only sets up the next exercise. A single
+    question does not make such a list, because a step of a method can end in one.
+    """
+    following = index + 1
+    is_lone = following < len(passage.sentences) and passage.non_answers.isdisjoint((index - 1, following))
+    if not is_lone or not is_question(passage.sentence(index)):
+        return False
+    ends_item = _LATER_ITEM.match(passage.sentence(following)) and not passage.continued_lines()[following]
+    return not ends_item or len(passage.non_answers) == 1
+
+
 def asks_for_overview(question: str) -> bool:
     """Return whether a question asks for objectives or contents, which are normally not quoted."""
     return bool(_ASKS_FOR_OVERVIEW.search(question))
@@ -77,12 +92,16 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
         if file[0].block is not None:
             yield from (replace(passage, non_answers=_declared_non_answers(passage)) for passage in file)
             continue
-        marked = _find_non_answers(file)
+        marked, multiple_choice = _find_non_answers(file)
         first = 0
         for passage in file:
             count = len(passage.sentences)
             yield replace(
-                passage, non_answers=frozenset(index for index in range(count) if first + index in marked)
+                passage,
+                non_answers=frozenset(index for index in range(count) if first + index in marked),
+                multiple_choice=frozenset(
+                    index for index in range(count) if first + index in multiple_choice
+                ),
             )
             first += count
 
@@ -103,8 +122,11 @@ def _declared_non_answers(passage: Passage) -> frozenset[int]:
     return frozenset(marked)
 
 
-def _find_non_answers(file: Sequence[Passage]) -> set[int]:
-    """Return the indices of the sentences that explain nothing, counted through all of a file's passages."""
+def _find_non_answers(file: Sequence[Passage]) -> tuple[set[int], set[int]]:
+    """Return the indices of the sentences that explain nothing, and of those in multiple-choice questions.
+
+    Sentences are counted through all of a file's passages.
+    """
     sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
     spans = [(passage, *span) for passage in file for span in passage.sentences]
     pages = [passage.page for passage, _start, _end in spans]
@@ -113,14 +135,14 @@ def _find_non_answers(file: Sequence[Passage]) -> set[int]:
         for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
     ]
     continues_line = [flag for passage in file for flag in passage.continued_lines()]
-    marked = {*_find_overviews(prose, pages), *_find_exercises(prose)}
-    marked.update(_find_options(prose, pages, continues_line))
+    multiple_choice = set(_find_options(prose, pages, continues_line))
+    marked = {*_find_overviews(prose, pages), *_find_exercises(prose), *multiple_choice}
     _spread_to_imperatives(sentences, marked)
     marked.update(list(_find_bare_headings(prose, pages, marked)))
     for index, (passage, start, end) in enumerate(spans):
         if passage.is_code(start, end, only_output=True):
             marked.add(index)
-    return marked
+    return marked, multiple_choice
 
 
 def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:

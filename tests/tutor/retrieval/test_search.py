@@ -139,6 +139,22 @@ def test_dense_and_lexical_scores_are_combined() -> None:
     assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 2, {3})] == [2, 4]
 
 
+def test_request_for_topics_shows_objectives_but_no_options() -> None:
+    objectives = "Learning objectives\n\n1. Know how water enters a cell.\n2. Use a microscope safely."
+    exercise = "What moves in osmosis?\n\na) Salt moves into the cell.\nb) Nothing moves at all."
+    (passage,) = mark_non_answers(chunk_page(1, 1, f"{objectives}\n\n{exercise}"))
+    vectors = np.ones((len(passage.sentences), 1), np.float32)
+    course = CourseIndex(
+        (passage,),
+        VectorStack([vectors[:1]]),
+        VectorStack([vectors]),
+        np.zeros(len(vectors), np.int32),
+        Bm25Index([passage.text]),
+    )
+    (source,) = select_quotes(retrieve(course, "Which topics do we cover?", vectors[0], 1))
+    assert source.quote == objectives
+
+
 def quote_around(passage: Passage, word: str) -> QuotedPassage:
     scores = tuple(float(word in sentence) for sentence in passage.sentences_with_lines())
     return select_quotes([Hit(passage, 1.0, scores)])[0]
@@ -160,6 +176,33 @@ def test_question_never_opens_a_quote(word: str) -> None:
     answer = "They expel their algae in warm water."
     (passage,) = mark_non_answers(chunk_page(1, 1, f"Why do corals turn white? {answer}"))
     assert quote_around(passage, word).quote == answer
+
+
+def test_quote_does_not_run_on_into_numbered_questions() -> None:
+    explanation = "Nurseries plant out corals that stand more heat."
+    questions = [
+        "1. Why does a reef grow best in clear water?",
+        "2. An atoll has a deep lagoon. What stands under it?",
+        "3. A reef is too warm for six weeks. What happens to it?",
+    ]
+    page = "\n".join([explanation, "8. Check yourself", *questions, "Answers. (1) Its algae need light."])
+    (passage,) = mark_non_answers(chunk_page(1, 1, page))
+    assert quote_around(passage, "Nurseries").quote == explanation
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Why do divers count corals? Reefs change slowly. How is the counting done?\n1. Lay out a line.",
+        "Why do divers count corals? Reefs change slowly. How many divers are needed? 10. That is enough.",
+        "1. Look at each coral. Has it turned white?\n2. Count those that have, and those that have not.",
+    ],
+    ids=["first step", "number", "question in a step"],
+)
+def test_quote_runs_on_through_a_question_that_is_no_exercise(text: str) -> None:
+    page = f"Surveys show whether a reef recovers.\n{text}"
+    (passage,) = mark_non_answers(chunk_page(1, 1, page))
+    assert quote_around(passage, "Surveys").quote.split() == page.split()
 
 
 def test_list_is_quoted_to_its_last_item() -> None:
