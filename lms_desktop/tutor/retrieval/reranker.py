@@ -47,7 +47,7 @@ class Calibration(NamedTuple):
     is_multilingual: bool
 
 
-MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -1.5, 1.0, is_multilingual=True)
+MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -1.5, 1.5, is_multilingual=True)
 MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, np.inf, is_multilingual=False)
 
 
