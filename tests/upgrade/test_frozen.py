@@ -1,6 +1,6 @@
 """Released formats and rules change only by versioned additions. CONTRIBUTING.md has the recipes.
 
-The comparisons with each release are skipped until one is frozen. The other tests freeze this build instead.
+Some tests compare this build with each frozen release. The others freeze this build in a temporary folder.
 """
 
 import json
