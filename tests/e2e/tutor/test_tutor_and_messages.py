@@ -21,6 +21,7 @@ from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import TutorAnswered, TutorFailed, TutorRequest, WorkerBusy
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.resources import resource
+from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.messages.threads import ReplyRow, ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, list_course_exchanges
@@ -247,7 +248,10 @@ async def test_thread_is_private_to_staff_and_tracks_unread_replies(
     assert (await threads.load_counts(staff)).unanswered == 1
     thread = await threads.load_thread(staff, question=sent.record_id)
     assert thread.conversation == (exchange,)
-    assert [page.quote for page in thread.posts[0].pages] == [item.quote for item in exchange.sources]
+    for page, source in zip(thread.posts[0].pages, exchange.sources, strict=True):
+        best_sentence = source.quote[slice(*source.emphasis)] if source.emphasis else ""
+        is_too_long = len(source.quote) > limits.MAX_QUOTE_LENGTH
+        assert page.quote == (best_sentence if is_too_long else source.quote)
     with pytest.raises(InvalidInputError):
         await threads.load_thread(other, question=sent.record_id)
 

@@ -191,8 +191,9 @@ def test_two_hosts_share_the_load(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
             await eventually(lambda: len(workstation.tutoring.candidates(0)) == 2)
             await eventually(lambda: all(len(host.tutoring.candidates(0)) == 2 for host in hosts))
             instructor = cluster.school.instructor  # exempt from the hourly limit
-            questions = [cluster.make_question(author=instructor) for _ in range(30)]
-            await asyncio.gather(*(workstation.tutoring.relay.submit(question.raw) for question in questions))
+            for _ in range(3):  # a host serves at most 16 requests from one computer at a time
+                questions = [cluster.make_question(author=instructor) for _ in range(10)]
+                await asyncio.gather(*(workstation.tutoring.relay.submit(each.raw) for each in questions))
             assert [host.tutoring.dispatcher.open_count for host in hosts] == [15, 15]
 
     run(scenario())
