@@ -16,6 +16,8 @@ from lms_desktop.views.widgets.dialogs import Dialog, form_field, was_suspended
 from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 
+_PROBLEM_LINES = 6  # leaves room for the advice on a small screen
+
 
 class BackupTrialDialog(Dialog):
     """Asks for the recovery key, and tests the backup `name` in `folder`, or else the latest one there."""
@@ -32,6 +34,7 @@ class BackupTrialDialog(Dialog):
         self._problems = named(PlainTextEdit(), "backup_trial.problems", _("Problems"))
         self._problems.setReadOnly(True)
         self._problems.setTabChangesFocus(True)
+        self._problems.setMaximumHeight(_PROBLEM_LINES * self._problems.fontMetrics().lineSpacing())
         self._problems.hide()
         text = _(
             "The backup is restored into a temporary folder, which is then deleted. The school and the "
