@@ -99,7 +99,7 @@ def earlier_version_hint() -> Text:
     """Return the hint for an error that refuses data or a computer of the unpublished versions."""
     return translatable(
         "Versions 0.1.0 to 0.3.0 were never published, and this version cannot use their data. The data was "
-        "not changed. To open it, use LMS Desktop built from commit 08595511."
+        "not changed. To open it, see “Open data from before 0.4.0” in the update guide."
     )
 
 

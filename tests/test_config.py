@@ -42,7 +42,7 @@ def _changed(**changes: Any) -> bytes:
         (b"{}", "damaged"),
         (b"\xff\xfe", "not an LMS Desktop provisioning file"),
         (_changed(format="something"), "not an LMS Desktop provisioning file"),
-        (_changed(version=1), "commit 08595511"),
+        (_changed(version=1), "update guide"),
         (_changed(version=3), "newer version"),
         (_changed(extra=1), "damaged"),
         (_changed(guest=1), "damaged"),

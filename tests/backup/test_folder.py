@@ -447,9 +447,9 @@ def test_backup_of_an_unpublished_version_is_refused_and_left_untouched(
     for path, content in files.items():
         path.parent.mkdir(parents=True)
         path.write_bytes(content)
-    with pytest.raises(UnsupportedBackupFormatError, match="08595511"):
+    with pytest.raises(UnsupportedBackupFormatError, match="update guide"):
         folders.latest_backup(share)
-    assert "08595511" in str(folders.list_backups(share)[0].problem)
+    assert "update guide" in str(folders.list_backups(share)[0].problem)
     written = back_up(tmp_path, source_with_files(), keep=1)
     assert folders.latest_backup(share) == written.path
     assert {path: path.read_bytes() for path in files} == files

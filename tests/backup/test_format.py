@@ -83,7 +83,7 @@ def test_trailing_bytes_are_rejected() -> None:
 
 
 @pytest.mark.parametrize(
-    ("version", "word"), [(b"5", "newer"), (b"2", "08595511"), (b"3", "08595511"), (b"17", "newer")]
+    ("version", "word"), [(b"5", "newer"), (b"2", "update guide"), (b"3", "update guide"), (b"17", "newer")]
 )
 def test_other_format_version_is_reported(version: bytes, word: str) -> None:
     with pytest.raises(UnsupportedBackupFormatError, match=word):

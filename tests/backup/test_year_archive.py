@@ -72,7 +72,7 @@ def test_archive_of_an_unpublished_version_is_refused_and_left_untouched(tmp_pat
     write_part_file(old.path, b"LMS year archive 1\n\x91\x90")
     before = {path: path.read_bytes() for path in old.path.rglob("*") if path.is_file()}
     for folder in (tmp_path, old.path):
-        with pytest.raises(UnsupportedBackupFormatError, match="08595511"):
+        with pytest.raises(UnsupportedBackupFormatError, match="update guide"):
             ArchiveCopy(folder, bytes(range(32)), 1).exists()
     new = ArchiveCopy(tmp_path, bytes(range(32)), 1)
     new.prepare("New")

@@ -95,7 +95,7 @@ async def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
 
 
 @pytest.mark.parametrize(
-    ("old_side", "message"), [(gateway_client, "page is out of date"), (hub, "commit 08595511")]
+    ("old_side", "message"), [(gateway_client, "page is out of date"), (hub, "update guide")]
 )
 @async_test
 async def test_page_and_gateway_refuse_an_unpublished_version(

@@ -16,7 +16,7 @@ from lms_desktop.node.membership.frozen import find_member_provisioning
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.support.timeouts import WAIT_S
 
-ADVICE = "commit 08595511"
+ADVICE = "update guide"
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def contents(folder: Path) -> dict[Path, bytes | None]:
         "doctor",
     ],
 )
-def test_command_names_the_commit_and_changes_nothing(
+def test_command_names_the_guide_and_changes_nothing(
     old: Path, command: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(old.with_name("user")))

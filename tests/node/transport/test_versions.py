@@ -121,5 +121,5 @@ def test_update_clears_version_mismatch() -> None:
     assert not protocols.incompatible
 
 
-def test_the_refusal_of_an_unpublished_peer_names_the_commit_that_opens_its_data() -> None:
-    assert "08595511" in describe_version_mismatch(2, (1, 2), PROTOCOLS)
+def test_the_refusal_of_an_unpublished_peer_names_the_guide() -> None:
+    assert "update guide" in describe_version_mismatch(2, (1, 2), PROTOCOLS)

@@ -259,12 +259,10 @@ def test_slow_failure_of_an_update_is_not_retried(run: Runner, link: NodeClient,
     node.find_or_start()
     run.until(lambda: reasons)
     node.stop()
-    assert "commit 08595511" in reasons[0]
+    assert "update guide" in reasons[0]
 
 
-@pytest.mark.parametrize(
-    ("version", "advice"), [(99, "Install version 7.1.0 or later"), (1, "commit 08595511")]
-)
+@pytest.mark.parametrize(("version", "advice"), [(99, "Install version 7.1.0 or later"), (1, "update guide")])
 def test_user_folder_of_another_release_is_refused_untouched(
     tmp_path: Path, monkeypatch, version: int, advice: str
 ) -> None:
