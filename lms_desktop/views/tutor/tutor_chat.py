@@ -559,7 +559,10 @@ class TutorChatPage(Page):
     # Citations, escalation and export
 
     def open_source(self, source: Source) -> None:
-        """Open a cited page in the side panel."""
+        """Open a cited page in the side panel. The chat narrows, so the chosen citation is kept in place."""
+        citation = self.focusWidget()
+        if citation is not None and self._scroll.widget().isAncestorOf(citation):
+            self._scroll.keep_in_place(citation)
         self._split.open_source(source)
 
     def ask_instructor(self, state: ExchangeState | None) -> None:

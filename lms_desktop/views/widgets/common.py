@@ -504,6 +504,7 @@ class ScrollPage(FramelessScrollArea):
         self.setWidgetResizable(True)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self._anchor: QWidget | None = None
+        self._anchor_offset = ANCHOR_MARGIN
         self.verticalScrollBar().rangeChanged.connect(lambda *_: self._scroll_to_anchor())
         self.verticalScrollBar().actionTriggered.connect(lambda _: self.anchor_to(None))
 
@@ -515,17 +516,23 @@ class ScrollPage(FramelessScrollArea):
     def anchor_to(self, item: QWidget | None) -> None:
         """Keep a widget at the top of the view until the user scrolls. None removes the anchor."""
         self._anchor = item
+        self._anchor_offset = ANCHOR_MARGIN
         QTimer.singleShot(0, self, self._scroll_to_anchor)  # after new widgets are laid out
+
+    def keep_in_place(self, item: QWidget) -> None:
+        """Keep a widget at its present height in the view until the user scrolls, even if text reflows."""
+        self._anchor = item
+        self._anchor_offset = item.mapTo(self.viewport(), item.rect().topLeft()).y()
 
     @property
     def is_anchored(self) -> bool:
-        """Whether a widget is anchored to the top."""
+        """Whether a widget is anchored."""
         return self._anchor is not None
 
     def _scroll_to_anchor(self) -> None:
         if self._anchor is not None and isValid(self._anchor):
             top = self._anchor.mapTo(self.widget(), self._anchor.rect().topLeft()).y()
-            self.verticalScrollBar().setValue(top - ANCHOR_MARGIN)
+            self.verticalScrollBar().setValue(top - self._anchor_offset)
 
 
 class FillScrollArea(FramelessScrollArea):

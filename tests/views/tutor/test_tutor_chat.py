@@ -5,10 +5,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import Qt
+from PySide6.QtCore import QPoint, Qt
 from PySide6.QtGui import QGuiApplication, QHelpEvent, QImage, QKeySequence
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QPushButton
+from PySide6.QtWidgets import QApplication, QPushButton, QScrollBar
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sources import Source, build_source, list_documents
@@ -243,6 +243,34 @@ def test_citation_opens_page_with_passage_highlighted(mia: Actor) -> None:
     mia.press_keys("Esc")
     mia.wait_until(lambda: not cited.isVisible())
     assert mia.window.focusWidget() is source
+
+
+def test_citation_keeps_its_place_in_a_long_chat(mia: Actor) -> None:
+    material = next(item for item in load_course(mia).materials if item.content.title.startswith("Counting"))
+    exchange = sample_conversations.exchange(
+        sources=(sample_conversations.source(document=material.material),)
+    )
+    state = ExchangeState("How many are there? " * 20).with_update(api.TutorAnswered(exchange, None))
+    for _exchange in range(12):
+        show_exchange(mia, state)
+    mia.settle()
+    scroll = mia.page._scroll
+    source = mia.find("ask.exchange.8.source.1")
+    scroll.verticalScrollBar().triggerAction(QScrollBar.SliderAction.SliderToMinimum)
+    scroll.ensureWidgetVisible(source)
+
+    def source_top() -> int:
+        return source.mapTo(scroll, QPoint()).y()
+
+    top = source_top()
+    QTest.mouseClick(source, Qt.MouseButton.LeftButton)
+    cited = mia.page.cited
+    mia.wait_until(lambda: cited.reader.view.highlights)
+    mia.settle()
+    assert source_top() == top
+    cited.close_panel()
+    mia.settle()
+    assert source_top() == top
 
 
 def test_citation_highlights_passage_in_assignment_text(mia: Actor) -> None:
