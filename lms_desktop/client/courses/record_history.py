@@ -1,5 +1,8 @@
 """Restores a former version of a record by saving it again, so that the usual rules apply (ADR 0092)."""
 
+from collections.abc import Sequence
+from typing import TypeVar
+
 from lms_desktop.client.batch import commit
 from lms_desktop.client.courses.placement import move
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
@@ -7,12 +10,14 @@ from lms_desktop.client.records import decrypt_records, delete_records, save_rec
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.paper.placements import PageEdit, PileEdit
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.record_history import (
     FormerVersionRow,
+    VersionContentRow,
     get_published_id,
     get_version_content,
     list_former_versions,
@@ -33,6 +38,8 @@ from lms_desktop.school.report_cards.term_reports import IssuedGrade
 from lms_desktop.school.schema import remap_ids
 from lms_desktop.school.workspaces.workspaces import LoweredHand, RestoredKeys
 from lms_desktop.trust.item_encryption import encrypted_size
+
+C = TypeVar("C", bound=RecordContent)
 
 _UNLISTED = (ReportCard, IssuedGrade, LoweredHand, RestoredKeys)
 """Cards are reinstated instead. Apps write the others again whenever they are needed."""
@@ -64,17 +71,53 @@ class RecordHistory:
             if kind.APPEND_ONLY:
                 continue
             rows = await session.query(list_records, kind.TYPE, 0, self._course_id)
-            for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
-                if isinstance(content, CannotDecryptError) and not await self._has_readable_version(row):
-                    unreadable.append(row)
+            contents = await decrypt_records(session, rows, kind)
+            damaged = [
+                row
+                for row, content in zip(rows, contents, strict=True)
+                if isinstance(content, CannotDecryptError)
+            ]
+            if damaged:
+                readable = await self._find_readable(kind, {_address(row) for row in damaged})
+                unreadable += [row for row in damaged if _address(row) not in readable]
         return unreadable
 
-    async def _has_readable_version(self, row: RecordRow) -> bool:
-        versions = await self._session.query(
-            list_records, row.type, 0, row.course, row.assignment, row.student, row.slot, True
-        )
-        contents = await decrypt_records(self._session, versions, RECORD_TYPES[row.type])
-        return any(isinstance(content, RecordContent) for content in contents)
+    async def _find_readable(
+        self, kind: type[RecordContent], addresses: set[RecordAddress]
+    ) -> set[RecordAddress]:
+        """Return those of the addresses at which some version in use opens."""
+        rows = [row for row in await self._list_versions_in_use(kind) if _address(row) in addresses]
+        contents = await decrypt_records(self._session, rows, kind)
+        return {
+            _address(row)
+            for row, content in zip(rows, contents, strict=True)
+            if isinstance(content, RecordContent)
+        }
+
+    async def _list_versions_in_use(self, kind: type[RecordContent]) -> list[RecordRow]:
+        return await self._session.query(list_records, kind.TYPE, 0, self._course_id, history=True)
+
+    async def read_all(self, versions: Sequence[FormerVersionRow], kind: type[C]) -> dict[int, C]:
+        """Return the content of the versions of one type, by ID. Those that do not open are left out.
+
+        Each removed version costs a request, because no query returns the content of several.
+        """
+        item_ids = [version.item for version in versions if version.type == kind.TYPE]
+        if not item_ids:
+            return {}
+        in_use = {row.item: row for row in await self._list_versions_in_use(kind)}
+        rows: list[EncryptedRow] = []
+        for item_id in item_ids:
+            if item_id in in_use:
+                rows.append(in_use[item_id])
+            else:
+                rows += await self._session.query(get_version_content, item_id)
+        contents = await self._session.decryptor.decrypt_all_as_staff(rows, kind)
+        return {
+            item_id: content
+            for item_id, content in zip(item_ids, contents, strict=True)
+            if not isinstance(content, CannotDecryptError)
+        }
 
     async def clear(self, row: RecordRow) -> WriteResult:
         """Delete an unreadable record. Raises `UpdateRequiredError` if a newer app might read it."""
@@ -86,7 +129,7 @@ class RecordHistory:
         """Return a version's address and content, or raise `CannotDecryptError`."""
         (row,) = await self._session.query(get_version_content, version.item)
         content = await self._session.decryptor.decrypt_as_staff(row, RECORD_TYPES[version.type])
-        return RecordAddress(row.course, row.assignment, row.student, row.slot), content
+        return _address(row), content
 
     async def restore(self, version: FormerVersionRow) -> WriteResult:
         """Save a version again, without releasing it. Raises like `read` and `save_record`."""
@@ -124,6 +167,10 @@ class RecordHistory:
         entries = await self._session.query(list_plan_entries, self._course_id)
         if all(entry.plan_id != plan_id for entry in entries):
             await move(self._session, course=self._course_id, items=[plan_id], section=None, before=None)
+
+
+def _address(row: RecordRow | VersionContentRow) -> RecordAddress:
+    return RecordAddress(row.course, row.assignment, row.student, row.slot)
 
 
 def _listed_types() -> list[type[RecordContent]]:

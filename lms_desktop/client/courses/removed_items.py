@@ -1,7 +1,6 @@
 """Lists and brings back a course's former drafts, content, records, cards and reviews (instructors)."""
 
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
@@ -17,12 +16,17 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.decisions import DecisionRow, DecisionUndo, list_decisions
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.courses.drafts import DraftContent, list_removed_drafts, list_unpublished_revisions
+from lms_desktop.school.courses.drafts import (
+    DraftContent,
+    DraftRow,
+    list_removed_drafts,
+    list_unpublished_revisions,
+)
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.messages.threads import ClassAnswerWithdraw, list_withdrawn_answers
-from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.people.people import list_people
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import record_label
 from lms_desktop.school.report_cards.seals import CardWithdraw, format_code, list_seals
@@ -52,9 +56,10 @@ class RemovedItem:
 
 async def load_removed_items(session: Session, course_id: int) -> list[RemovedItem]:
     """Return a course's removed items, newest first."""
+    names = {row.person: row.name for row in await session.query(list_people)}
     items = await _load_drafts(session, course_id)
-    items += await _load_records(session, course_id)
-    items += await _load_cards(session, course_id)
+    items += await _load_records(session, course_id, names)
+    items += await _load_cards(session, course_id, names)
     for revision in await session.query(list_unpublished_revisions, course_id):
         content = decode(_CONTENT_TYPES[revision.item_type], revision.content)
         text = _("Unpublished: “{title}”").format(title=content.title)
@@ -74,11 +79,11 @@ async def load_removed_items(session: Session, course_id: int) -> list[RemovedIt
 
 async def _load_drafts(session: Session, course_id: int) -> list[RemovedItem]:
     items = []
-    for row in await session.query(list_removed_drafts, course_id):
-        try:
-            payload = await session.decryptor.decrypt_as_staff(row, DraftContent)
-            draft = drafts.Draft(row, drafts.decode_content(payload), payload)
-        except (ClientError, InvalidDataError):
+    rows = await session.query(list_removed_drafts, course_id)
+    payloads = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
+    for row, payload in zip(rows, payloads, strict=True):
+        draft = _decode_draft(row, payload)
+        if draft is None:
             items.append(
                 RemovedItem(_("A draft that cannot be opened"), row.author_name, row.timestamp, None)
             )
@@ -88,6 +93,17 @@ async def _load_drafts(session: Session, course_id: int) -> list[RemovedItem]:
             restore = partial(_restore_draft, session, draft)
             items.append(RemovedItem(text, row.author_name, row.timestamp, restore))
     return items
+
+
+def _decode_draft(
+    row: DraftRow, payload: DraftContent | CannotDecryptError
+) -> drafts.Draft[drafts.Content] | None:
+    if isinstance(payload, CannotDecryptError):
+        return None
+    try:
+        return drafts.Draft(row, drafts.decode_content(payload), payload)
+    except (ClientError, InvalidDataError):
+        return None
 
 
 async def _restore_draft(session: Session, draft: drafts.Draft[drafts.Content]) -> WriteResult:
@@ -102,35 +118,34 @@ async def _restore_draft(session: Session, draft: drafts.Draft[drafts.Content]) 
     return sent
 
 
-async def _load_records(session: Session, course_id: int) -> list[RemovedItem]:
+async def _load_records(session: Session, course_id: int, names: Mapping[int, str]) -> list[RemovedItem]:
     history = RecordHistory(session, course_id)
+    versions = await history.load()
+    quizzes = await history.read_all(versions, QuizDraft)
+    columns = await history.read_all(versions, ManualColumn)
+    titles = {item_id: content.title for item_id, content in (quizzes | columns).items()}
     items = []
-    for version in await history.load():
-        title = version.title
-        if version.type in (QuizDraft.TYPE, ManualColumn.TYPE):
-            with suppress(CannotDecryptError):  # Restoring it reports the error.
-                _address, content = await history.read(version)
-                assert isinstance(content, QuizDraft | ManualColumn)
-                title = content.title
+    for version in versions:
+        title = titles.get(
+            version.item, version.title
+        )  # If it does not open, restoring it reports the error.
         text = " · ".join(filter(None, (record_label(version.type), title, version.student_name)))
         items.append(
             RemovedItem(text, version.author_name, version.timestamp, partial(history.restore, version))
         )
     for row in await history.load_unreadable():
-        students = await session.query(get_person_keys, row.student) if row.student else []
-        name = " · ".join((record_label(row.type), *(student.name for student in students)))
+        name = " · ".join(filter(None, (record_label(row.type), names.get(row.student))))
         text = _("Damaged (restoring clears it): {record}").format(record=name)
         items.append(RemovedItem(text, row.author_name, row.timestamp, partial(history.clear, row)))
     return items
 
 
-async def _load_cards(session: Session, course_id: int) -> list[RemovedItem]:
+async def _load_cards(session: Session, course_id: int, names: Mapping[int, str]) -> list[RemovedItem]:
     items = []
     terms = {term.id: term.full_name for term in await load_terms(session)}
     for seal in await session.query(list_seals, course_id):
         if seal.withdrawal:
-            (student,) = await session.query(get_person_keys, seal.student)
-            parts = (_("Report card"), student.name, terms.get(seal.term), format_code(seal.code))
+            parts = (_("Report card"), names[seal.student], terms.get(seal.term), format_code(seal.code))
             text = " · ".join(filter(None, parts))
             reinstate = partial(
                 session.send, CardWithdraw(course_id, seal.code, None), label=_("Report card")

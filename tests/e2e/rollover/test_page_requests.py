@@ -9,8 +9,10 @@ from unittest.mock import patch
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses.course import load_course_header
+from lms_desktop.client.courses.drafts import delete_draft, list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.removed_items import load_removed_items
 from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.own_totals import load_own_totals
@@ -25,6 +27,8 @@ from lms_desktop.client.overview.inbox import load_inbox
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.bank.shared_questions import find_shared_questions
+from lms_desktop.client.records import save_record
+from lms_desktop.client.report_cards.signing import withdraw_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.profile import load_student_profile
 from lms_desktop.client.submissions.my_submissions import load_submission_history
@@ -33,8 +37,15 @@ from lms_desktop.protocol.local import RunQuery
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.gradebook.gradebook import ManualColumn, ManualGrade
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.records import RecordSave
+from lms_desktop.school.report_cards.seals import WithdrawalReason
 from tests.bench.school_year.aged import AgedBuilder, AgedSize, new_school
+from tests.e2e.lab import Classroom
+from tests.e2e.report_cards.year import start_year
+from tests.school.sample_assignments import ESSAY
+from tests.school.world import fake_encrypted_item
 from tests.support.async_tests import async_test
 from tests.support.quizzes.practice import skill_question
 
@@ -146,3 +157,50 @@ async def test_the_totals_of_several_courses_repeat_no_request(tmp_path: Path) -
         assert len(await load_own_totals(student)) == 2
         requests = await count_requests(student, load_own_totals)
     assert [name for name, count in requests.items() if count > 1] == []
+
+
+async def add_removed_items(teacher: Session, course: int, student: int, slot: int) -> None:
+    """Delete a draft, rename a gradebook column, replace a grade and save one that is damaged."""
+    await save_draft(teacher, course=course, content=ESSAY)
+    (draft,) = await list_drafts(teacher, course=course)
+    await delete_draft(teacher, draft=draft)
+    for title in ("Oral", "Speaking"):
+        await save_record(teacher, ManualColumn(title, 1000), course=course, slot=slot)
+    for points in (700, 900):
+        await save_record(teacher, ManualGrade(points), course=course, student=student, slot=slot)
+    damaged = RecordSave(ManualGrade.TYPE, course, None, student, slot + 1, None, fake_encrypted_item())
+    await teacher.send(damaged, label="")
+
+
+@async_test
+async def test_requests_do_not_grow_with_removed_items(classroom: Classroom) -> None:
+    teacher = classroom.instructor
+    load = partial(load_removed_items, course_id=classroom.course)
+    requests = []
+    for student, slot in zip(classroom.students, (70, 80), strict=True):
+        await add_removed_items(teacher, classroom.course, student.person.number, slot)
+        requests.append(await count_requests(teacher, load))
+    assert requests[1] - requests[0] == {}
+    texts = [item.text for item in await load(teacher)]
+    assert len(texts) == 8
+    assert texts.count("Gradebook column · Oral") == 2
+    damaged = [text for text in texts if text.startswith("Damaged")]
+    assert {text.rpartition(" · ")[2] for text in damaged} == {
+        each.person.name for each in classroom.students
+    }
+
+
+@async_test
+async def test_requests_do_not_grow_with_withdrawn_cards(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    await year.issue()
+    await year.release()
+    load = partial(load_removed_items, course_id=year.group)
+    sheet = await year.cards()
+    requests = []
+    for line in sheet.lines:
+        await withdraw_cards(year.tom, sheet, [line], WithdrawalReason.UNAUTHORISED)
+        requests.append(await count_requests(year.tom, load))
+    assert requests[1] - requests[0] == {}
+    names = {item.text.split(" · ")[1] for item in await load(year.tom)}
+    assert names == {each.person.name for each in classroom.students}
