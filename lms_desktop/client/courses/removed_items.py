@@ -126,9 +126,8 @@ async def _load_records(session: Session, course_id: int, names: Mapping[int, st
     titles = {item_id: content.title for item_id, content in (quizzes | columns).items()}
     items = []
     for version in versions:
-        title = titles.get(
-            version.item, version.title
-        )  # If it does not open, restoring it reports the error.
+        # A version that does not open is still listed. Restoring it reports the error.
+        title = titles.get(version.item, version.title)
         text = " · ".join(filter(None, (record_label(version.type), title, version.student_name)))
         items.append(
             RemovedItem(text, version.author_name, version.timestamp, partial(history.restore, version))
