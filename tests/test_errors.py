@@ -1,6 +1,5 @@
 """Errors and notices cross process boundaries as codes with parameters, and the receiver translates them."""
 
-import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -25,6 +24,7 @@ from lms_desktop.protocol.peers import GetReadIndex
 from lms_desktop.wire import WireError, decode, encode
 from tests.node.endpoints import connected_endpoints
 from tests.node.local_rpc import serving
+from tests.support.async_tests import async_test
 from tests.support.timeouts import WAIT_S
 
 DIFFERS = translatable("Differs from the other computers at log entry {index}.", index=1200)
@@ -41,19 +41,17 @@ def receive(value: object) -> str:
     return str(decode(Text, encode(value)))
 
 
-def test_peer_error_with_a_parameter_reaches_the_app_in_french(tmp_path: Path) -> None:
+@async_test
+async def test_peer_error_with_a_parameter_reaches_the_app_in_french(tmp_path: Path) -> None:
     def fail(*_: object) -> int:
         raise PeerError("rejected", DIFFERS, hint=translatable("Try again."))
 
-    async def scenario() -> Text:
-        async with connected_endpoints(1, 2) as (node, peer), serving(tmp_path) as (server, app):
-            peer.transport.on_request(GetReadIndex, fail)
-            server.register(CatchUp, lambda _: node.transport.request(2, GetReadIndex(), WAIT_S))
-            error = await app.expect_error(CatchUp())
-            assert error.code == "rejected"
-            return error.message
-
-    message = asyncio.run(scenario())
+    async with connected_endpoints(1, 2) as (node, peer), serving(tmp_path) as (server, app):
+        peer.transport.on_request(GetReadIndex, fail)
+        server.register(CatchUp, lambda _: node.transport.request(2, GetReadIndex(), WAIT_S))
+        error = await app.expect_error(CatchUp())
+    assert error.code == "rejected"
+    message = error.message
     assert str(message).startswith("Differs from the other computers at log entry 1,200. Try again (")
     i18n.set_language("fr")
     assert str(message).startswith(f"{DIFFERS_IN_FRENCH} Réessayez (")

@@ -16,7 +16,7 @@ def test_new_school_is_measured_only_after_its_last_due_date(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def build(folder: Path, _size: YearSize) -> None:
-        folder.mkdir()  # noqa: ASYNC240
+        folder.mkdir()
         (folder / SchoolYear.FILE).touch()
 
     waits: list[float] = []

@@ -1,6 +1,5 @@
 """`lms-desktop admin`: backup retention, file ownership under root, and the temporary node."""
 
-import asyncio
 import os
 import subprocess
 import sys
@@ -15,6 +14,7 @@ from lms_desktop.cli import admin
 from lms_desktop.node.backup import plan
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.backup.fake_source import source_with_files
+from tests.support.async_tests import async_test
 
 NIGHTS = 15
 UNKNOWN_UID = 47400
@@ -132,20 +132,21 @@ def test_node_started_as_root_creates_files_as_the_folder_owner() -> None:
         assert {path.stat().st_uid for path in data.rglob("*")} == {UNKNOWN_UID}
 
 
-def test_temporary_node_starts_despite_a_stale_address_file(
+@async_test
+async def test_temporary_node_starts_despite_a_stale_address_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def on_any_port(*arguments: str) -> list[str]:
         return subprocess_command(*arguments, "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
 
-    def connect() -> bytes:
+    async def connect() -> bytes:
         with admin._connect_to_node(tmp_path) as link:
-            asyncio.run(link.hello(timeout_s=60))
+            await link.hello(timeout_s=60)
             return address.read_bytes()
 
     monkeypatch.setattr(admin, "subprocess_command", on_any_port)
     address = tmp_path / "link.json"
-    stale = connect()
+    stale = await connect()
     assert not address.exists()
     address.write_bytes(stale)
-    assert connect() != stale
+    assert await connect() != stale

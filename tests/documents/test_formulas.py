@@ -1,7 +1,5 @@
 """A formula is drawn whole or not at all, and its author is told why."""
 
-import asyncio
-
 import numpy as np
 import pytest
 
@@ -21,8 +19,8 @@ def formula_of(source: str) -> Formula:
     return Formula("", f"<math>{source}</math>") if source.startswith("<") else Formula(f"${source}$")
 
 
-def draw(source: str) -> FormulaImage:
-    image = asyncio.run(render_embed(formula_of(source)))
+async def draw(source: str) -> FormulaImage:
+    image = await render_embed(formula_of(source))
     assert isinstance(image, FormulaImage)
     return image
 
@@ -51,8 +49,9 @@ def draw(source: str) -> FormulaImage:
         ("क्षेत्र", r"\text{क्षेत्र}"),
     ],
 )
-def test_a_formula_is_as_wide_as_its_equivalent(source: str, like: str) -> None:
-    assert draw(source).width == pytest.approx(draw(like).width, rel=0.1)
+@async_test
+async def test_a_formula_is_as_wide_as_its_equivalent(source: str, like: str) -> None:
+    assert (await draw(source)).width == pytest.approx((await draw(like)).width, rel=0.1)
 
 
 @pytest.mark.parametrize(
@@ -66,12 +65,14 @@ def test_a_formula_is_as_wide_as_its_equivalent(source: str, like: str) -> None:
         [rf"\begin{{array}}{{{columns}}}1&2\end{{array}}" for columns in ("cc", "c|c", "c:c", "|cc|")],
     ],
 )
-def test_different_formulas_look_different(sources: list[str]) -> None:
-    assert len({draw(source).alpha for source in sources}) == len(sources)
+@async_test
+async def test_different_formulas_look_different(sources: list[str]) -> None:
+    assert len({(await draw(source)).alpha for source in sources}) == len(sources)
 
 
-def test_a_long_arrow_has_no_gap() -> None:
-    image = draw(r"\xrightarrow{\hspace{8em}}")
+@async_test
+async def test_a_long_arrow_has_no_gap() -> None:
+    image = await draw(r"\xrightarrow{\hspace{8em}}")
     pixels = np.frombuffer(image.alpha, np.uint8).reshape(image.height, image.width)
     assert pixels[:, 15:-15].any(axis=0).all()
 
@@ -135,6 +136,7 @@ def test_the_tutor_does_not_run_a_formulas_numbers_together(mathml: str, text: s
     assert read_markdown(f"<math>{mathml}</math>").strip() == text
 
 
-def test_a_deeply_nested_formula_is_drawn() -> None:
+@async_test
+async def test_a_deeply_nested_formula_is_drawn() -> None:
     """It needs more than the interpreter's default stack, as ordinary formulas do on Windows."""
-    assert draw(r"\sqrt{2+" * 25 + r"\ce{H2O}" + "}" * 25).width > draw(r"\ce{H2O}").width
+    assert (await draw(r"\sqrt{2+" * 25 + r"\ce{H2O}" + "}" * 25)).width > (await draw(r"\ce{H2O}")).width

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.e2e.lab import ONE_NODE, THREE_NODES, Classroom, copy_classroom
+from tests.e2e.laptop import Laptop, add_laptop
 from tests.node.launcher import node_command
 from tests.support.templates import Templates
 
@@ -14,6 +15,13 @@ def classroom(templates: Templates) -> Iterator[Classroom]:
     """One node with an instructor and two students."""
     with copy_classroom(templates, ONE_NODE) as copy:
         yield copy
+
+
+@pytest.fixture
+def laptop(classroom: Classroom) -> Iterator[Laptop]:
+    """The instructor's laptop, which has joined `classroom`."""
+    with add_laptop(classroom) as joined:
+        yield joined
 
 
 @pytest.fixture

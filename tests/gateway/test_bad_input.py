@@ -213,12 +213,12 @@ async def test_quotas_are_per_student_and_read_marks_cannot_block_work(
         await submit_file(phone, classroom.assignment, path)
 
 
-def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
+@async_test
+async def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
     lab: Classroom, tmp_path: Path
 ) -> None:
     node, *others = lab.school.nodes
-
-    async def scenario(gateway: GatewayProcess) -> None:
+    with GatewayProcess(node.data, sample_site(tmp_path)) as gateway:
         notes = Material("Ice", text="Glaciers are made of snow that has been pressed into ice.")
         await add_material(lab.instructor, course=lab.course, content=notes)
         async with connect_home(lab.admin, gateway.url, tmp_path) as home:
@@ -259,9 +259,6 @@ def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
             ).arrival == item.arrival
             await asyncio.gather(*(each.restart() for each in others))
             await assert_submitted_once(lab, phone, lab.assignment, item, path)
-
-    with GatewayProcess(node.data, sample_site(tmp_path)) as gateway:
-        asyncio.run(scenario(gateway))
     for log in (gateway.log, node.data / "logs" / "node.log"):
         assert "glaciers" not in log.read_text("utf-8").lower()
     assert "ERROR" not in gateway.log.read_text("utf-8")
@@ -306,14 +303,13 @@ async def test_a_students_messages_share_a_memory_limit(classroom: Classroom) ->
         assert await course.list_courses(phone)
 
 
-def test_a_stranger_cannot_write_to_the_log(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(url: str) -> None:
+@async_test
+async def test_a_stranger_cannot_write_to_the_log(classroom: Classroom, tmp_path: Path) -> None:
+    with GatewayProcess(classroom.school.nodes[0].data, sample_site(tmp_path)) as gateway:
+        url = gateway.url
         async with connect_home(classroom.admin, url, tmp_path) as home:
             await (await home.http.ws_connect(url + API_PATH, protocols=["graffiti"])).close()
             assert (await home.http.get(url, headers={"Cookie": "a" * 9_000})).status == 400
-
-    with GatewayProcess(classroom.school.nodes[0].data, sample_site(tmp_path)) as gateway:
-        asyncio.run(scenario(gateway.url))
     assert "aiohttp" not in gateway.log.read_text("utf-8")
 
 

@@ -43,7 +43,8 @@ async def test_only_the_site_is_served_and_always_with_a_strict_policy(classroom
         assert "another school" in (await probe_gateway(home.url, bytes(32))).what
 
 
-def test_work_passes_through_caddy_and_doctor_names_what_is_broken(
+@async_test
+async def test_work_passes_through_caddy_and_doctor_names_what_is_broken(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     data, cluster_id = classroom.school.nodes[0].data, classroom.admin.cluster_id
@@ -54,18 +55,15 @@ def test_work_passes_through_caddy_and_doctor_names_what_is_broken(
             command = subprocess_command("doctor", "--data", str(data))
             return subprocess.run(command, env=environment, capture_output=True, encoding="utf-8").stdout
 
-        async def scenario() -> None:
-            async with connect_home(classroom.admin, proxy.url, tmp_path, proxy.ssl_context()) as home:
-                phone = await home.pair(classroom.students[0])
-                item = await submit_file(
-                    phone, classroom.assignment, write_work(tmp_path, "photo", 3_000_000)
-                )
-                assert item.code == 0
-            assert "certificate" in (await probe_gateway(proxy.url, cluster_id)).what
-
-        asyncio.run(scenario())
+        async with connect_home(classroom.admin, proxy.url, tmp_path, proxy.ssl_context()) as home:
+            phone = await home.pair(classroom.students[0])
+            item = await submit_file(phone, classroom.assignment, write_work(tmp_path, "photo", 3_000_000))
+            assert item.code == 0
+        assert "certificate" in (await probe_gateway(proxy.url, cluster_id)).what
         assert f"The gateway answers at {proxy.url}" in doctor()
-        second = subprocess.run(gateway.command, capture_output=True, encoding="utf-8", input="")
+        second = await asyncio.to_thread(
+            subprocess.run, gateway.command, capture_output=True, encoding="utf-8", input=""
+        )
         assert (second.returncode, "Traceback" in second.stderr) == (1, False)
         assert "change --host or --port" in second.stderr
         gateway.process.communicate(timeout=WAIT_S)

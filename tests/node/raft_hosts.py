@@ -1,7 +1,7 @@
 """Raft hosts with real storage and transport on one event loop, and a trivial state machine."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -90,7 +90,3 @@ async def wait_for_leader(nodes: list[HostNode]) -> HostNode:
 
     await eventually(lambda: any(map(is_followed, nodes)))
     return next(node for node in nodes if node.host.is_leader)
-
-
-def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
-    asyncio.run(main())

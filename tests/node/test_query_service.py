@@ -21,9 +21,11 @@ from lms_desktop.school.people.people import PersonRow, list_people
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.wire import encode
 from tests.node.in_process import InProcessNode, in_process_cluster
-from tests.node.outbox.helpers import run
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
+
+pytestmark = pytest.mark.timeout(300)
 
 PEOPLE = RunQuery("list_people", Raw(encode(())))
 
@@ -48,34 +50,31 @@ def names(service: QueryService, page: RowsPage | None) -> list[str]:
     return [row.name, *(names(service, service.fetch(FetchRows(page.cursor))) if page.cursor else ())]
 
 
-def test_pages_show_the_state_applied_when_the_query_arrived(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with one_row_pages(tmp_path) as (node, service):
-            rename_everyone(node, "Before")
-            first = await service.run(PEOPLE)
-            assert first.applied == node.ledger.applied
-            await node.host.flush()  # The host itself changes no table during a sync.
-            rename_everyone(node, "After")
-            assert names(service, await service.run(PEOPLE)) == ["After"] * 4
-            assert names(service, first) == ["Before"] * 4
-
-    run(scenario())
+@async_test
+async def test_pages_show_the_state_applied_when_the_query_arrived(tmp_path: Path) -> None:
+    async with one_row_pages(tmp_path) as (node, service):
+        rename_everyone(node, "Before")
+        first = await service.run(PEOPLE)
+        assert first.applied == node.ledger.applied
+        await node.host.flush()  # The host itself changes no table during a sync.
+        rename_everyone(node, "After")
+        assert names(service, await service.run(PEOPLE)) == ["After"] * 4
+        assert names(service, first) == ["Before"] * 4
 
 
-def test_cursors_are_bounded_and_do_not_outlive_an_erasure(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with one_row_pages(tmp_path) as (_node, service):
-            cursors = [(await service.run(PEOPLE)).cursor or b"" for _ in range(MAX_CURSORS + 1)]
-            assert service.fetch(FetchRows(cursors[0])) is None
-            assert service.fetch(FetchRows(cursors[1])) is not None
-            service.on_purge()
-            assert service.fetch(FetchRows(cursors[2])) is None
-
-    run(scenario())
+@async_test
+async def test_cursors_are_bounded_and_do_not_outlive_an_erasure(tmp_path: Path) -> None:
+    async with one_row_pages(tmp_path) as (_node, service):
+        cursors = [(await service.run(PEOPLE)).cursor or b"" for _ in range(MAX_CURSORS + 1)]
+        assert service.fetch(FetchRows(cursors[0])) is None
+        assert service.fetch(FetchRows(cursors[1])) is not None
+        service.on_purge()
+        assert service.fetch(FetchRows(cursors[2])) is None
     assert not list(tmp_path.rglob("ledger.db-wal")), "a connection is still open"
 
 
-def test_erasure_during_a_query_reaches_the_result_and_the_disk(
+@async_test
+async def test_erasure_during_a_query_reaches_the_result_and_the_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reading, resume = threading.Event(), threading.Event()
@@ -87,53 +86,46 @@ def test_erasure_during_a_query_reaches_the_result_and_the_disk(
         assert resume.wait(WAIT_S), "the query blocked the event loop"
         return list_people(db)
 
-    async def scenario() -> None:
-        async with one_row_pages(tmp_path) as (node, service):
-            rename_everyone(node, "Secret name")
-            result = asyncio.create_task(service.run(PEOPLE))
-            await eventually(reading.is_set)
-            rename_everyone(node, "Erased")
-            node.storage.erase(2, node.school.entries[1].payload)
-            service.on_purge()
-            resume.set()
-            assert names(service, await result) == ["Erased"] * 4
-            assert b"Secret name" not in (node.folder / "ledger.db-wal").read_bytes()
-
     monkeypatch.setitem(QUERIES, "list_people", QUERIES["list_people"]._replace(run=slow_query))
-    run(scenario())
+    async with one_row_pages(tmp_path) as (node, service):
+        rename_everyone(node, "Secret name")
+        result = asyncio.create_task(service.run(PEOPLE))
+        await eventually(reading.is_set)
+        rename_everyone(node, "Erased")
+        node.storage.erase(2, node.school.entries[1].payload)
+        service.on_purge()
+        resume.set()
+        assert names(service, await result) == ["Erased"] * 4
+        assert b"Secret name" not in (node.folder / "ledger.db-wal").read_bytes()
 
 
-def test_client_starts_over_when_its_cursor_expires(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with one_row_pages(tmp_path) as (node, service):
-            requests = []
+@async_test
+async def test_client_starts_over_when_its_cursor_expires(tmp_path: Path) -> None:
+    async with one_row_pages(tmp_path) as (node, service):
+        requests = []
 
-            async def call(request: RunQuery | FetchRows) -> RowsPage | None:
-                requests.append(type(request))
-                if len(requests) == 3:
-                    service.on_purge()
-                return await service.run(request) if isinstance(request, RunQuery) else service.fetch(request)
+        async def call(request: RunQuery | FetchRows) -> RowsPage | None:
+            requests.append(type(request))
+            if len(requests) == 3:
+                service.on_purge()
+            return await service.run(request) if isinstance(request, RunQuery) else service.fetch(request)
 
-            rows = await NodeClient.query(cast(NodeClient, SimpleNamespace(call=call)), list_people)
-            assert rows == list_people(node.storage.db)
-            assert requests.count(RunQuery) == 2
-
-    run(scenario())
+        rows = await NodeClient.query(cast(NodeClient, SimpleNamespace(call=call)), list_people)
+        assert rows == list_people(node.storage.db)
+        assert requests.count(RunQuery) == 2
 
 
-def test_queries_on_a_busy_node_share_the_next_commit(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with one_row_pages(tmp_path) as (node, service):
-            host, statements = node.host, list[str]()
-            host.timeouts = replace(host.timeouts, reader_commit_delay_s=WAIT_S)
-            node.storage.db.set_trace_callback(statements.append)
-            rename_everyone(node, "Before")
-            queries = asyncio.gather(*(service.run(PEOPLE) for _ in range(3)))
-            host.propose(b"in flight", lambda _: None)
-            await asyncio.sleep(0)
-            host._commit()  # as the next batch would
-            rename_everyone(node, "After")
-            assert [names(service, page) for page in await queries] == [["Before"] * 4] * 3
-            assert statements.count("COMMIT") == 1
-
-    run(scenario())
+@async_test
+async def test_queries_on_a_busy_node_share_the_next_commit(tmp_path: Path) -> None:
+    async with one_row_pages(tmp_path) as (node, service):
+        host, statements = node.host, list[str]()
+        host.timeouts = replace(host.timeouts, reader_commit_delay_s=WAIT_S)
+        node.storage.db.set_trace_callback(statements.append)
+        rename_everyone(node, "Before")
+        queries = asyncio.gather(*(service.run(PEOPLE) for _ in range(3)))
+        host.propose(b"in flight", lambda _: None)
+        await asyncio.sleep(0)
+        host._commit()  # as the next batch would
+        rename_everyone(node, "After")
+        assert [names(service, page) for page in await queries] == [["Before"] * 4] * 3
+        assert statements.count("COMMIT") == 1

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
@@ -12,8 +14,11 @@ from lms_desktop.trust.item_encryption import wrap_item_key
 from lms_desktop.wire import encode
 from tests.node.endpoints import now_ms
 from tests.node.in_process import InProcessCluster, InProcessNode, SeededSchool, in_process_cluster
-from tests.node.outbox.helpers import run, wait_for_outcome
+from tests.node.outbox.helpers import wait_for_outcome
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
+
+pytestmark = pytest.mark.timeout(300)
 
 HOUR_MS = 3_600_000
 ANNOUNCEMENT = Announcement("No class", "On Friday.")
@@ -59,57 +64,50 @@ async def tick_until_published(nodes: InProcessCluster, *publishers: InProcessNo
     await eventually(published)
 
 
-def test_concurrent_publishers_publish_once(tmp_path: Path) -> None:
+@async_test
+async def test_concurrent_publishers_publish_once(tmp_path: Path) -> None:
     timeouts = Timeouts(publish_stagger_s=0.0)
-
-    async def scenario() -> None:
-        async with in_process_cluster(tmp_path, timeouts=timeouts) as nodes:
-            await schedule(nodes, now_ms(), *nodes.running)
-            all_nodes = tuple(nodes.running.values())
-            await tick_until_published(nodes, *all_nodes)
-            await tick_until_published(nodes, *all_nodes)
-            assert {tuple(announcements(node)) for node in all_nodes} == {
-                ((ANNOUNCEMENT.title, nodes.school.instructor.number),)
-            }
-
-    run(scenario())
+    async with in_process_cluster(tmp_path, timeouts=timeouts) as nodes:
+        await schedule(nodes, now_ms(), *nodes.running)
+        all_nodes = tuple(nodes.running.values())
+        await tick_until_published(nodes, *all_nodes)
+        await tick_until_published(nodes, *all_nodes)
+        assert {tuple(announcements(node)) for node in all_nodes} == {
+            ((ANNOUNCEMENT.title, nodes.school.instructor.number),)
+        }
 
 
-def test_another_key_holder_publishes_if_the_first_is_offline(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with in_process_cluster(tmp_path) as nodes:
-            first = await nodes.leader()
-            second, third = (node for node in nodes.running.values() if node is not first)
-            await schedule(nodes, now_ms(), first.number, second.number)
-            await nodes.stop(first.number)
-            await nodes.leader()
-            third.work.scheduled_publisher.tick()
-            assert third.work.scheduled_publisher._task is None
-            await tick_until_published(nodes, second)
-
-    run(scenario())
+@async_test
+async def test_another_key_holder_publishes_if_the_first_is_offline(tmp_path: Path) -> None:
+    async with in_process_cluster(tmp_path) as nodes:
+        first = await nodes.leader()
+        second, third = (node for node in nodes.running.values() if node is not first)
+        await schedule(nodes, now_ms(), first.number, second.number)
+        await nodes.stop(first.number)
+        await nodes.leader()
+        third.work.scheduled_publisher.tick()
+        assert third.work.scheduled_publisher._task is None
+        await tick_until_published(nodes, second)
 
 
-def test_fast_clock_does_not_publish_early(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with in_process_cluster(tmp_path) as nodes:
-            node = await nodes.follower()
-            await schedule(nodes, now_ms() + HOUR_MS, node.number)
-            node.host.clock = Clock(node.host.clock.monotonic_ms, lambda: SYSTEM_CLOCK.utc_ms() + 2 * HOUR_MS)
-            node.host.health.clock.is_in_sync = False
+@async_test
+async def test_fast_clock_does_not_publish_early(tmp_path: Path) -> None:
+    async with in_process_cluster(tmp_path) as nodes:
+        node = await nodes.follower()
+        await schedule(nodes, now_ms() + HOUR_MS, node.number)
+        node.host.clock = Clock(node.host.clock.monotonic_ms, lambda: SYSTEM_CLOCK.utc_ms() + 2 * HOUR_MS)
+        node.host.health.clock.is_in_sync = False
+        node.work.scheduled_publisher.tick()
+        assert node.work.scheduled_publisher._task is None, (
+            "a node that knows its clock is wrong proposes nothing"
+        )
+        node.host.health.clock.is_in_sync = True
+
+        def is_rejected() -> bool:
             node.work.scheduled_publisher.tick()
-            assert node.work.scheduled_publisher._task is None, (
-                "a node that knows its clock is wrong proposes nothing"
-            )
-            node.host.health.clock.is_in_sync = True
+            sql = "SELECT 1 FROM school_audit WHERE author = ? AND code <> 0"
+            return bool(node.storage.db.execute(sql, (node.number,)).fetchone())
 
-            def is_rejected() -> bool:
-                node.work.scheduled_publisher.tick()
-                sql = "SELECT 1 FROM school_audit WHERE author = ? AND code <> 0"
-                return bool(node.storage.db.execute(sql, (node.number,)).fetchone())
-
-            await eventually(is_rejected)
-            assert announcements(node) == []
-            assert node.storage.db.execute("SELECT count(*) FROM school_drafts").fetchone() == (1,)
-
-    run(scenario())
+        await eventually(is_rejected)
+        assert announcements(node) == []
+        assert node.storage.db.execute("SELECT count(*) FROM school_drafts").fetchone() == (1,)

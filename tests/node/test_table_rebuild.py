@@ -1,6 +1,5 @@
 """The only voter replays its own log after damage to its tables, but only if that log is whole."""
 
-import asyncio
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing
@@ -20,6 +19,7 @@ from lms_desktop.protocol.consensus import Configuration, EntryType, HardState, 
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import run_steps
+from tests.support.async_tests import async_test
 from tests.support.recovery.backups import lose_sector
 from tests.support.updates.migrations import ledger_migrations
 
@@ -43,10 +43,10 @@ def store_school(folder: Path, *other_voters: Server) -> bytes:
         return ledger.digest
 
 
-def boot(folder: Path, on_progress: Callable[[int], None] = lambda percent: None) -> bytes | None:
+async def boot(folder: Path, on_progress: Callable[[int], None] = lambda percent: None) -> bytes | None:
     """Return the rebuilt state's digest, or None if the database stays empty and the damaged one is kept."""
     with closing(LogStorage.open(folder, 8)) as log:
-        if not asyncio.run(rebuild_from_own_log(log, 1000, on_progress)):
+        if not await rebuild_from_own_log(log, 1000, on_progress):
             assert (log.last_index, log.incarnation) == (0, None)
             assert database.list_quarantined(log.path)
             return None
@@ -56,7 +56,8 @@ def boot(folder: Path, on_progress: Callable[[int], None] = lambda percent: None
 
 
 @pytest.mark.parametrize("table", ["school_people", "ledger_state"])
-def test_interrupted_rebuild_is_finished_by_the_next_boot(tmp_path: Path, table: str) -> None:
+@async_test
+async def test_interrupted_rebuild_is_finished_by_the_next_boot(tmp_path: Path, table: str) -> None:
     digest = store_school(tmp_path)
     lose_sector(tmp_path, table)
 
@@ -64,8 +65,8 @@ def test_interrupted_rebuild_is_finished_by_the_next_boot(tmp_path: Path, table:
         raise InterruptedError
 
     with pytest.raises(InterruptedError):
-        boot(tmp_path, interrupt)
-    assert boot(tmp_path) == digest
+        await boot(tmp_path, interrupt)
+    assert await boot(tmp_path) == digest
 
 
 @pytest.mark.parametrize(
@@ -78,30 +79,34 @@ def test_interrupted_rebuild_is_finished_by_the_next_boot(tmp_path: Path, table:
         "UPDATE node_boot SET boot = boot - 1",
     ],
 )
-def test_damaged_or_stale_log_is_left_for_a_repair(tmp_path: Path, change: str) -> None:
+@async_test
+async def test_damaged_or_stale_log_is_left_for_a_repair(tmp_path: Path, change: str) -> None:
     store_school(tmp_path)
     with closing(sqlite3.connect(tmp_path / LEDGER_FILE)) as db, db:
         db.execute(change)
     lose_sector(tmp_path, "school_people")
-    assert boot(tmp_path) is None
+    assert await boot(tmp_path) is None
 
 
-def test_log_that_lost_transactions_is_left_for_a_repair(
+@async_test
+async def test_log_that_lost_transactions_is_left_for_a_repair(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store_school(tmp_path)
     durable_frames = iter([5])
     monkeypatch.setattr(database, "_last_durable_frame", lambda _wal: next(durable_frames, 0))
-    assert boot(tmp_path) is None
+    assert await boot(tmp_path) is None
 
 
-def test_one_of_several_voters_downloads_the_log_instead(tmp_path: Path) -> None:
+@async_test
+async def test_one_of_several_voters_downloads_the_log_instead(tmp_path: Path) -> None:
     store_school(tmp_path, Server(9, bytes(16)))
     lose_sector(tmp_path, "school_people")
-    assert boot(tmp_path) is None
+    assert await boot(tmp_path) is None
 
 
-def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
+@async_test
+async def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     digest = store_school(tmp_path)
@@ -111,10 +116,11 @@ def test_damage_that_stops_a_running_node_is_rebuilt_at_the_next_boot(
     with pytest.raises(sqlite3.DatabaseError) as caught, closing(log):
         log.db.execute("SELECT * FROM school_audit").fetchall()
     service._mark_ledger_if_damaged(tmp_path, caught.value)
-    assert boot(tmp_path) == digest
+    assert await boot(tmp_path) == digest
 
 
-def test_damage_that_a_migration_finds_is_rebuilt_in_the_new_schema(
+@async_test
+async def test_damage_that_a_migration_finds_is_rebuilt_in_the_new_schema(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     digest = store_school(tmp_path)
@@ -124,4 +130,4 @@ def test_damage_that_a_migration_finds_is_rebuilt_in_the_new_schema(
         "CREATE TABLE raft_leases (machine INTEGER); ALTER TABLE raft_meta ADD COLUMN added INTEGER",
         DerivedScript("UPDATE school_people SET name = trim(name)"),
     ):
-        assert boot(tmp_path) == digest
+        assert await boot(tmp_path) == digest

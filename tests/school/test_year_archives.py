@@ -1,6 +1,5 @@
 """Which of a finished year's files may be freed, and which a node then deletes."""
 
-import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -31,6 +30,7 @@ from lms_desktop.school.years import SchoolYear, utc_day
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 from tests.school.sample_assignments import ESSAY, PAPER
 from tests.school.world import ADMIN, DAY, Classroom, fake_encrypted_item
+from tests.support.async_tests import async_test
 
 YEAR = 1
 NEXT_YEAR = 2
@@ -107,19 +107,19 @@ class School:
         self.world.pass_wait()
         return command
 
-    def sweep(self) -> set[str]:
+    async def sweep(self) -> set[str]:
         """Return the names of the files that remain."""
-        asyncio.run(self.sweeper.sweep())
+        await self.sweeper.sweep()
         return {self.names[file] for file in self.store.complete_blobs(self.names)}
 
-    def assert_only_these_stay(self, *names: str) -> None:
+    async def assert_only_these_stay(self, *names: str) -> None:
         """Check the app's choice, and then the node's independent one."""
         self.world.accept(ADMIN, YearFinish(YEAR))
         session: Any = self
-        archivable = asyncio.run(list_year_files(session, YEAR)).archivable
+        archivable = (await list_year_files(session, YEAR)).archivable
         assert {name for file, name in self.names.items() if file not in archivable} == set(names)
         self.free_everything()
-        assert self.sweep() == set(names)
+        assert await self.sweep() == set(names)
 
 
 @pytest.fixture
@@ -128,7 +128,8 @@ def school(classroom: Classroom, tmp_path: Path) -> Iterator[School]:
         yield School(classroom, store)
 
 
-def test_work_is_freed_and_no_longer_required_until_it_is_attached(school: School) -> None:
+@async_test
+async def test_work_is_freed_and_no_longer_required_until_it_is_attached(school: School) -> None:
     room = school.room
     world = school.world
     world.accept(room.ann, school.submission("essay"))
@@ -140,7 +141,7 @@ def test_work_is_freed_and_no_longer_required_until_it_is_attached(school: Schoo
         world.accept(room.ann, school.with_files(save, name, "main.py"))
     required = encrypted_blob_sizes(world.db, 0), linked_blob_sizes(world.db, 0)
 
-    school.assert_only_these_stay()
+    await school.assert_only_these_stay()
     assert school.store.used_bytes == 0
     assert get_course_space(world.db, room.course)[0].freed_bytes == 11_230
     assert not encrypted_blob_sizes(world.db, 0)
@@ -149,7 +150,8 @@ def test_work_is_freed_and_no_longer_required_until_it_is_attached(school: Schoo
     assert (encrypted_blob_sizes(world.db, 0), linked_blob_sizes(world.db, 0)) == required
 
 
-def test_disputed_work_stays_with_a_partners_submission_and_the_tests_scans(school: School) -> None:
+@async_test
+async def test_disputed_work_stays_with_a_partners_submission_and_the_tests_scans(school: School) -> None:
     room = school.room
     world = school.world
     world.accept(room.ann, school.submission("disputed"))
@@ -163,10 +165,11 @@ def test_disputed_work_stays_with_a_partners_submission_and_the_tests_scans(scho
     world.accept(room.ann, PartnerName(poster, room.bo))
     world.accept(room.instructor, PartnerDecide(poster, work, room.bo))
     school.dispute(room.bo, poster)
-    school.assert_only_these_stay("disputed", "scan", "thumbnail", "shared")
+    await school.assert_only_these_stay("disputed", "scan", "thumbnail", "shared")
 
 
-def test_held_work_and_work_with_a_held_grade_stay(school: School) -> None:
+@async_test
+async def test_held_work_and_work_with_a_held_grade_stay(school: School) -> None:
     room = school.room
     world = school.world
     work = world.accept(room.ann, school.submission("graded offline"))
@@ -174,10 +177,11 @@ def test_held_work_and_work_with_a_held_grade_stay(school: School) -> None:
     world.reject_and_record(room.bo, school.submission("held"))
     grade = GradeDraft(room.assignment, room.ann, None, work, fake_encrypted_item())
     world.reject_and_record(room.instructor, grade)
-    school.assert_only_these_stay("graded offline", "held")
+    await school.assert_only_these_stay("graded offline", "held")
 
 
-def test_course_content_and_files_that_another_year_uses_stay(school: School) -> None:
+@async_test
+async def test_course_content_and_files_that_another_year_uses_stay(school: School) -> None:
     room = school.room
     world = school.world
     key = RecordSave("quiz-answer-key", room.course, room.assignment, None, 0, None, fake_encrypted_item())
@@ -193,43 +197,49 @@ def test_course_content_and_files_that_another_year_uses_stay(school: School) ->
     world.accept(ADMIN, CourseArchive(continuing, True))
     impostor = school.file("names the project's chunk", content="project")
     world.accept(room.instructor, GradeFile(room.assignment, room.ann, impostor, 7))
-    school.assert_only_these_stay("answer key", "its link", "image", "reused", "project")
+    await school.assert_only_these_stay("answer key", "its link", "image", "reused", "project")
 
 
-def test_a_node_keeps_files_while_it_is_behind_or_delivering_or_attaching_them(school: School) -> None:
+@async_test
+async def test_a_node_keeps_files_while_it_is_behind_or_delivering_or_attaching_them(school: School) -> None:
     school.scan()
     school.world.accept(school.room.ann, school.submission("essay"))
     school.free_everything()
     school.undelivered.add(school.file("essay"))
-    asyncio.run(school.sweeper.spare(school.file("scan")))
+    await school.sweeper.spare(school.file("scan"))
     school.is_behind = True
-    assert school.sweep() == {"essay", "scan", "thumbnail"}
+    assert await school.sweep() == {"essay", "scan", "thumbnail"}
     school.is_behind = False
-    assert school.sweep() == {"essay", "scan"}
+    assert await school.sweep() == {"essay", "scan"}
 
 
-def test_a_reopened_year_can_be_neither_freed_nor_deleted(school: School) -> None:
+@async_test
+async def test_a_reopened_year_can_be_neither_freed_nor_deleted(school: School) -> None:
     school.scan()
     command = school.free_everything()
     school.world.accept(ADMIN, YearFinish(YEAR, finished=False))
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}
     assert school.world.reject(ADMIN, command) is Outcome.YEAR_NOT_FINISHED
     assert school.world.reject(ADMIN, CalendarSave(removed=(YEAR, NEXT_YEAR))) is Outcome.YEAR_HAS_ARCHIVE
 
 
-def test_files_stay_until_the_wait_has_ended_and_this_node_has_counted_it(school: School) -> None:
+@async_test
+async def test_files_stay_until_the_wait_has_ended_and_this_node_has_counted_it(school: School) -> None:
     school.scan()
     school.list_everything()
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}
     assert encrypted_blob_sizes(school.world.db, 0)
     school.world.pass_wait()
     school.has_waited = False
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}
     school.has_waited = True
-    assert not school.sweep()
+    assert not await school.sweep()
 
 
-def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_there(school: School) -> None:
+@async_test
+async def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_there(
+    school: School,
+) -> None:
     world = school.world
     school.scan()
     world.accept(ADMIN, CourseArchive(school.room.course, True))
@@ -238,24 +248,26 @@ def test_a_listing_under_another_year_never_counts_even_if_the_course_moves_ther
     world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
     world.accept(ADMIN, CourseSetYears(school.room.course, (NEXT_YEAR,)))
     world.accept(ADMIN, YearFinish(NEXT_YEAR))
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}
     assert encrypted_blob_sizes(world.db, 0)
     assert linked_blob_sizes(world.db, 0)
     session: Any = school
-    assert len(asyncio.run(list_year_files(session, NEXT_YEAR)).archivable) == 2
+    assert len((await list_year_files(session, NEXT_YEAR)).archivable) == 2
 
 
-def test_finishing_a_reopened_year_deletes_nothing_without_a_new_wait(school: School) -> None:
+@async_test
+async def test_finishing_a_reopened_year_deletes_nothing_without_a_new_wait(school: School) -> None:
     school.scan()
     school.free_everything()
     school.world.accept(ADMIN, YearFinish(YEAR, finished=False))
     school.world.accept(ADMIN, YearFinish(YEAR))
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}
     school.free_everything()
-    assert not school.sweep()
+    assert not await school.sweep()
 
 
-def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: School) -> None:
+@async_test
+async def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: School) -> None:
     world = school.world
     resit = school.submission("resit")
     school.free_everything()
@@ -263,13 +275,14 @@ def test_a_listing_covers_neither_later_work_nor_a_reopened_course(school: Schoo
     world.accept(school.room.ann, resit)
     school.free_everything()
     world.accept(ADMIN, CourseArchive(school.room.course, True))
-    assert school.sweep() == {"resit"}
+    assert await school.sweep() == {"resit"}
     files = school.free_everything().files
     world.accept(ADMIN, YearFilesAttach(NEXT_YEAR, files))
-    assert not school.sweep()
+    assert not await school.sweep()
 
 
-def test_each_listing_keeps_its_own_courses(school: School) -> None:
+@async_test
+async def test_each_listing_keeps_its_own_courses(school: School) -> None:
     world = school.world
     school.scan()
     school.free_everything(NEXT_YEAR)
@@ -278,13 +291,14 @@ def test_each_listing_keeps_its_own_courses(school: School) -> None:
     world.pass_wait()
     school.list_everything(NEXT_YEAR)
     world.accept(ADMIN, YearFinish(NEXT_YEAR, finished=False))
-    assert school.sweep() == {"thumbnail"}
+    assert await school.sweep() == {"thumbnail"}
 
 
-def test_a_course_that_is_unarchived_during_the_wait_keeps_its_files(school: School) -> None:
+@async_test
+async def test_a_course_that_is_unarchived_during_the_wait_keeps_its_files(school: School) -> None:
     school.scan()
     school.world.add_course(school.room.instructor)
     school.list_everything()
     school.world.accept(ADMIN, CourseArchive(school.room.course, False))
     school.world.pass_wait()
-    assert school.sweep() == {"scan", "thumbnail"}
+    assert await school.sweep() == {"scan", "thumbnail"}

@@ -1,6 +1,5 @@
 """The guarantees of the security document about quizzes and exams."""
 
-import asyncio
 import dataclasses
 from collections.abc import Iterator
 
@@ -60,25 +59,21 @@ async def test_only_the_sitting_can_read_an_exam_and_only_staff_its_answer_key(r
     assert attempt.row.deadline(0) == attempt.row.started + 30 * 60_000
 
 
-def test_answers_are_padded_and_encrypted_with_a_key_per_attempt(room: Classroom) -> None:
-    async def run() -> None:
-        quiz = await open_exam(room.instructor, room.course, room.students)
-        for student, text in zip(room.students, ("", "MY OWN ANSWER " * 100), strict=True):
-            attempt = await start_attempt(student, quiz.assignment)
-            write_essay(attempt, text)
-            await attempt.checkpoint()
-            await attempt.submit()
-        blank, full = await read_values(room.admin, AttemptAnswers.TOPIC, quiz.assignment)
-        assert len(blank.value.raw) == len(full.value.raw)
-        assert (
-            len(
-                {access.key for access in (await load_taught_attempts(room.instructor, quiz)).access.values()}
-            )
-            == 2
-        )
-        assert (await load_taught_attempts(room.admin, quiz)).access == {}
-
-    asyncio.run(run())
+@async_test
+async def test_answers_are_padded_and_encrypted_with_a_key_per_attempt(room: Classroom) -> None:
+    quiz = await open_exam(room.instructor, room.course, room.students)
+    for student, text in zip(room.students, ("", "MY OWN ANSWER " * 100), strict=True):
+        attempt = await start_attempt(student, quiz.assignment)
+        write_essay(attempt, text)
+        await attempt.checkpoint()
+        await attempt.submit()
+    blank, full = await read_values(room.admin, AttemptAnswers.TOPIC, quiz.assignment)
+    assert len(blank.value.raw) == len(full.value.raw)
+    assert (
+        len({access.key for access in (await load_taught_attempts(room.instructor, quiz)).access.values()})
+        == 2
+    )
+    assert (await load_taught_attempts(room.admin, quiz)).access == {}
     room.school.nodes[0].kill()
     disk = b"".join(path.read_bytes() for path in room.school.folder.rglob("*") if path.is_file())
     assert b"Midterm exam" in disk
@@ -137,17 +132,14 @@ async def test_autosaves_expire_only_after_their_attempt_is_submitted(room: Clas
     await eventually(only_open_attempt_remains)
 
 
-def test_node_refuses_tutor_questions_during_an_exam(room: Classroom) -> None:
+@async_test
+async def test_node_refuses_tutor_questions_during_an_exam(room: Classroom) -> None:
     student = room.students[0]
-
-    async def start() -> int:
-        await start_attempt(student, (await open_exam(room.instructor, room.course, [student])).assignment)
-        return await student.now_ms()
-
-    now = asyncio.run(start())
+    await start_attempt(student, (await open_exam(room.instructor, room.course, [student])).assignment)
+    now = await student.now_ms()
     question = TutorQuestion(student.person.number, room.course, 0, bytes(16), now, "Why are there seasons?")
     with pytest.raises(NodeRequestError, match="until you submit your exam"):
-        asyncio.run(student.link.call(AskTutor(question.sign(student.cluster_id, student.keys.signing).raw)))
+        await student.link.call(AskTutor(question.sign(student.cluster_id, student.keys.signing).raw))
 
 
 @async_test

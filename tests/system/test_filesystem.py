@@ -18,6 +18,7 @@ from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import chunk_hash
 from tests.node.blobs.files import temporary_store
+from tests.support.async_tests import async_test
 
 HARDWARE_TRAITS = (b"a" * 32,)
 
@@ -173,16 +174,17 @@ def test_locked_address_file_is_read(tmp_path: Path, scanner: FakeVirusScanner) 
     assert scanner.now
 
 
-def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusScanner) -> None:
+@async_test
+async def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusScanner) -> None:
     drafts = LocalAutosaveStore(tmp_path, b"k" * 32)
-    asyncio.run(drafts.save("essay", SavedText("one")))
+    await drafts.save("essay", SavedText("one"))
     (path,) = tmp_path.iterdir()
     scanner.lock(path)
-    assert asyncio.run(drafts.load("essay", SavedText)) == SavedText("one")
+    assert await drafts.load("essay", SavedText) == SavedText("one")
     scanner.lock(path)
-    asyncio.run(drafts.save("essay", SavedText("two")))
+    await drafts.save("essay", SavedText("two"))
     assert scanner.now
-    assert asyncio.run(drafts.load("essay", SavedText)) == SavedText("two")
+    assert await drafts.load("essay", SavedText) == SavedText("two")
 
 
 def test_locked_chunk_is_not_reported_as_lost(tmp_path: Path, scanner: FakeVirusScanner) -> None:

@@ -88,16 +88,14 @@ async def test_unreadable_file_is_not_treated_as_empty(data: Path) -> None:
     assert seen.index == 5, "an older position overwrote the unreadable checkpoint"
 
 
-def test_unreadable_draft_is_neither_empty_nor_overwritten(data: Path) -> None:
-    async def run() -> None:
-        drafts = LocalAutosaveStore(data / "drafts", SECRET)
-        with no_descriptors():
-            with pytest.raises(FileWriteError, match="has not been deleted"):
-                await drafts.load("text/1", SavedText)
-            await drafts.delete("text/1")
-
+@async_test
+async def test_unreadable_draft_is_neither_empty_nor_overwritten(data: Path) -> None:
     before = snapshot(data)
-    asyncio.run(run())
+    drafts = LocalAutosaveStore(data / "drafts", SECRET)
+    with no_descriptors():
+        with pytest.raises(FileWriteError, match="has not been deleted"):
+            await drafts.load("text/1", SavedText)
+        await drafts.delete("text/1")
     assert snapshot(data) == before
 
 

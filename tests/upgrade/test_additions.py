@@ -1,6 +1,5 @@
 """Additions stay invisible to older builds, and cannot be written before the school's rules allow them."""
 
-import asyncio
 from collections.abc import Iterator
 from enum import IntEnum
 from typing import Annotated
@@ -19,9 +18,10 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.records import RECORD_TYPES, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.schema import Command, Erasable, without_content
 from lms_desktop.wire import Record, Since, at_version, decode, encode, required_version, values_since
-from tests.e2e.lab import ONE_NODE, copy_classroom
+from tests.e2e import lab
 from tests.school.world import ADMIN, Classroom, World, fake_encrypted_item, initial_world
 from tests.school.world import NEXT_RULES_VERSION as NEXT
+from tests.support.async_tests import async_test
 from tests.support.templates import Templates
 
 
@@ -129,23 +129,26 @@ def test_record_type_is_unknown_until_the_upgrade(note_type: type[RecordContent]
     room.world.accept(room.instructor, save)
 
 
-def test_app_queues_no_addition_before_the_upgrade(
-    templates: Templates, note_type: type[RecordContent]
+@pytest.fixture
+def room(templates: Templates) -> Iterator[lab.Classroom]:
+    with lab.copy_classroom(templates, lab.ONE_NODE) as copy:
+        yield copy
+
+
+@async_test
+async def test_app_queues_no_addition_before_the_upgrade(
+    room: lab.Classroom, note_type: type[RecordContent]
 ) -> None:
     class WeightedColumn(ManualColumn):
         weight: Annotated[int, Since(NEXT)] = 0
 
-    async def scenario() -> None:
-        staff = room.instructor
-        await save_record(staff, WeightedColumn("Oral", 100), course=room.course, slot=7)
-        queued = {item.key for item in await staff.outbox()}
-        for content in (WeightedColumn("Oral", 100, weight=2), note_type()):
-            assert not staff.supports(content)
-            with pytest.raises(FeatureUnavailableError):
-                await save_record(staff, content, course=room.course, slot=7)
+    staff = room.instructor
+    await save_record(staff, WeightedColumn("Oral", 100), course=room.course, slot=7)
+    queued = {item.key for item in await staff.outbox()}
+    for content in (WeightedColumn("Oral", 100, weight=2), note_type()):
+        assert not staff.supports(content)
         with pytest.raises(FeatureUnavailableError):
-            await staff.send(ADDITIONS[0], label="Draw")
-        assert {item.key for item in await staff.outbox()} <= queued
-
-    with copy_classroom(templates, ONE_NODE) as room:
-        asyncio.run(scenario())
+            await save_record(staff, content, course=room.course, slot=7)
+    with pytest.raises(FeatureUnavailableError):
+        await staff.send(ADDITIONS[0], label="Draw")
+    assert {item.key for item in await staff.outbox()} <= queued

@@ -39,6 +39,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
 from tests.node.in_process import VOTERS, SeededSchool, in_process_cluster
 from tests.node.log_builder import dump_tables
+from tests.support.async_tests import async_test
 from tests.support.updates.migrations import ledger_migrations
 
 PREVIOUS = "0.0.9"
@@ -271,16 +272,14 @@ def test_progress_is_reported_only_while_the_node_lives(
     assert read_startup_status(folder) is None
 
 
-def test_the_update_covers_every_versioned_database_that_a_node_creates(tmp_path: Path) -> None:
-    async def run_node() -> None:
-        async with in_process_cluster(tmp_path) as nodes:
-            await nodes.follower()
-
+@async_test
+async def test_the_update_covers_every_versioned_database_that_a_node_creates(tmp_path: Path) -> None:
     def is_versioned(path: Path) -> bool:
         with migrations.connect_read_only(path) as db:
             return db.execute("SELECT 1 FROM sqlite_master WHERE name = 'written_by'").fetchone() is not None
 
-    asyncio.run(run_node())
+    async with in_process_cluster(tmp_path) as nodes:
+        await nodes.follower()
     data = tmp_path / str(VOTERS[0])
     listed = {path for pattern in upgrade.STORES for path in data.glob(pattern)}
     assert set(filter(is_versioned, data.rglob("*.db"))) == listed
@@ -353,11 +352,14 @@ def test_power_cut_after_a_derived_script_leaves_the_old_data(folder: Path) -> N
     assert contents(image) == before
 
 
-def test_only_a_confirmed_repair_is_updated_before_its_installation(folder: Path, tmp_path: Path) -> None:
+@async_test
+async def test_only_a_confirmed_repair_is_updated_before_its_installation(
+    folder: Path, tmp_path: Path
+) -> None:
     staging = folder.rename(tmp_path / STAGING_FOLDER)
-    asyncio.run(upgrade.update_staged_repair(tmp_path, forbid_replay))
+    await upgrade.update_staged_repair(tmp_path, forbid_replay)
     save_cluster_info(staging, ClusterInfo(SeededSchool().cluster_id, 2, 2, {}))
-    asyncio.run(upgrade.update_staged_repair(tmp_path, lambda _: None))
+    await upgrade.update_staged_repair(tmp_path, lambda _: None)
     assert differing_tables(staging) == []
 
 

@@ -4,7 +4,6 @@ The school is that of `rescored_school.py`. This build scores three of its attem
 differently: Mia's, Yusuf's first, which did not count, and Zofia's, whose total stays the same.
 """
 
-import asyncio
 import dataclasses
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -187,7 +186,8 @@ async def test_reopened_attempt_is_not_reported_as_scoring_differently(
     assert not attempt.is_kept
 
 
-def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
+@async_test
+async def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
     async def load_locked_grading_list(session: Session, **arguments: Any) -> GradingList:
         grading_list = await load_submission_list(session, **arguments)
         rows = (
@@ -195,16 +195,13 @@ def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, Go
         )
         return dataclasses.replace(grading_list, rows=tuple(rows))
 
-    async def run() -> None:
-        with (
-            patch.object(quiz_scoring, "load_grading_list", load_locked_grading_list),
-            patch.object(grade_drafts, "load_grading_list", load_locked_grading_list),
-        ):
-            school = await OldSchool.open(*old)
-        assert await (await school.reopen()).drafts() == [250, 150, 200]
-
     load_submission_list = load_grading_list
-    asyncio.run(run())
+    with (
+        patch.object(quiz_scoring, "load_grading_list", load_locked_grading_list),
+        patch.object(grade_drafts, "load_grading_list", load_locked_grading_list),
+    ):
+        school = await OldSchool.open(*old)
+    assert await (await school.reopen()).drafts() == [250, 150, 200]
 
 
 @async_test

@@ -99,26 +99,23 @@ async def test_old_app_makes_no_copy_and_shows_no_total_that_would_omit_somethin
             await percents(room, session)
 
 
-def test_release_that_changes_history_is_refused_and_names_the_previous_one(
+@async_test
+async def test_release_that_changes_history_is_refused_and_names_the_previous_one(
     room: Classroom, spare: DemoNode, tmp_path: Path
 ) -> None:
     faulty = Release.build(tmp_path / "faulty", (VERSION, INDEX, UNVERSIONED_RULE))
     (node,), previous = room.school.nodes, spare.command
-
-    async def run() -> None:
-        with pytest.raises(ClientError, match=__version__):
-            await faulty.install(node)
-        assert has_replayed_for_update(node)
-        await faulty.install(spare)
-        with pytest.raises(ClientError, match=__version__):
-            await restore(room, spare)
-        await asyncio.to_thread(node.stop)
-        node.command = previous
-        await node.restart()
-        await wait_until_in_step([node])
-        assert await percents(room) == [TOTAL]
-
-    asyncio.run(run())
+    with pytest.raises(ClientError, match=__version__):
+        await faulty.install(node)
+    assert has_replayed_for_update(node)
+    await faulty.install(spare)
+    with pytest.raises(ClientError, match=__version__):
+        await restore(room, spare)
+    await asyncio.to_thread(node.stop)
+    node.command = previous
+    await node.restart()
+    await wait_until_in_step([node])
+    assert await percents(room) == [TOTAL]
 
 
 @async_test
@@ -174,32 +171,31 @@ async def test_old_guest_image_still_boots_while_it_holds_the_school_back(
     assert await percents(room, await sign_in(room.school, "mia", guest)) == [TOTAL]
 
 
-def test_old_guest_applies_nothing_after_a_snapshot_with_newer_rules(room: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_old_guest_applies_nothing_after_a_snapshot_with_newer_rules(
+    room: Classroom, tmp_path: Path
+) -> None:
     """The tables are unchanged, so the guest accepts a snapshot that skips the upgrade's entry."""
     release = Release.build(tmp_path / "release", (VERSION, RULES, FIELD))
     (node,) = room.school.nodes
-
-    async def run() -> None:
-        await asyncio.to_thread(node.stop)
-        node.command = release.module_command(*node_command(snapshot_interval=1)[2:])
-        await node.restart()
-        await wait_for_new_rules(room.admin)
-        guest = await add_computer(room, "G", guest=True)
-        await wait_until_outdated(guest)
-        await wait_for_new_rules(await sign_in(room.school, "mia", guest))
-        await release.install(guest)
-        await wait_until_in_step((node, guest))
-
-    asyncio.run(run())
+    await asyncio.to_thread(node.stop)
+    node.command = release.module_command(*node_command(snapshot_interval=1)[2:])
+    await node.restart()
+    await wait_for_new_rules(room.admin)
+    guest = await add_computer(room, "G", guest=True)
+    await wait_until_outdated(guest)
+    await wait_for_new_rules(await sign_in(room.school, "mia", guest))
+    await release.install(guest)
+    await wait_until_in_step((node, guest))
 
 
-def test_old_computer_that_joins_a_newer_school_asks_for_an_update(release: Release, tmp_path: Path) -> None:
-    async def run(school: DemoSchool) -> None:
+@async_test
+async def test_old_computer_that_joins_a_newer_school_asks_for_an_update(
+    release: Release, tmp_path: Path
+) -> None:
+    with closing(DemoSchool(tmp_path, ("A",), command=release.node_command)) as school:
         computer = await add_computer(await create_classroom(school), "B")
         await wait_until_outdated(computer)
         assert "Install the latest version" in (await get_setup_status(computer.link)).message
         await release.install(computer)
         await wait_until_in_step(school.nodes)
-
-    with closing(DemoSchool(tmp_path, ("A",), command=release.node_command)) as school:
-        asyncio.run(run(school))

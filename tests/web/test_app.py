@@ -19,11 +19,12 @@ from tests.gateway.support import GatewayProcess, connect_home
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
-from tests.web.phone import ESSAY, SCAN, Phone, failure, with_phone
+from tests.web.phone import ESSAY, SCAN, Phone, failure, paired_phone
 
 
-def test_an_upload_continues_with_the_interrupted_chunk(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_an_upload_continues_with_the_interrupted_chunk(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         phone.cut_at = "PutChunk", 2
         async with phone.tab() as app:
             await app.uploads.add(classroom.assignment, "Essay", [SCAN])
@@ -33,11 +34,10 @@ def test_an_upload_continues_with_the_interrupted_chunk(classroom: Classroom) ->
             assert await phone.submitted() == [[SCAN]]
             assert phone.sent.count("PutChunk") <= 4
 
-    with_phone(classroom, scenario)
 
-
-def test_a_reopened_tab_sends_only_the_missing_chunks(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_reopened_tab_sends_only_the_missing_chunks(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         scan = ChosenFile("scan.bin", random.Random(2).randbytes(5 << 20))
         phone.cut_at = "PutChunk", 4
         async with phone.tab() as app:
@@ -50,14 +50,13 @@ def test_a_reopened_tab_sends_only_the_missing_chunks(classroom: Classroom) -> N
             assert await phone.submitted() == [[scan]]
         assert phone.sent.count("PutChunk") <= 2
 
-    with_phone(classroom, scenario)
-
 
 @pytest.mark.parametrize("request_name", ["PutChunk", "Submit"])
-def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
+@async_test
+async def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
     classroom: Classroom, request_name: str
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         phone.cut_at = request_name, 1
         async with phone.tab() as app:
             await app.uploads.add(classroom.assignment, "Essay", [ESSAY, ESSAY])
@@ -69,21 +68,19 @@ def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
             assert await phone.submitted() == [[ChosenFile("essay (2).txt", ESSAY.data), ESSAY]]
             assert len(await app.uploads.arrivals(classroom.assignment)) == 1
 
-    with_phone(classroom, scenario)
 
-
-def test_a_full_device_still_sends_its_work(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_full_device_still_sends_its_work(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         phone.storage.is_full = True
         async with phone.tab():
             assert await phone.submitted() == [[ESSAY]]
 
-    with_phone(classroom, scenario)
 
-
-def test_old_unsent_work_replaces_newer_work_only_on_request(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_old_unsent_work_replaces_newer_work_only_on_request(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         (newer := phone.home.folder / "newer.txt").write_bytes(b"And water.")
         await submit_file(phone.student, classroom.assignment, newer)
@@ -93,11 +90,10 @@ def test_old_unsent_work_replaces_newer_work_only_on_request(classroom: Classroo
             await app.uploads.retry(upload.id)
             assert await phone.submitted() == [[ESSAY], [ChosenFile("newer.txt", b"And water.")]]
 
-    with_phone(classroom, scenario)
 
-
-def test_nothing_is_sent_if_a_file_is_invalid_or_only_chosen(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_nothing_is_sent_if_a_file_is_invalid_or_only_chosen(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         files = [ESSAY, ChosenFile("report.pdf", b"%PDF-1.7 cut short")]
         async with phone.tab() as app:
             await app.uploads.add(classroom.assignment, "Essay", files)
@@ -108,11 +104,10 @@ def test_nothing_is_sent_if_a_file_is_invalid_or_only_chosen(classroom: Classroo
             await app.uploads.add(classroom.assignment, "Essay", [ESSAY])
             assert await phone.submitted() == [[ESSAY]]
 
-    with_phone(classroom, scenario)
 
-
-def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         (device,) = await load_devices(phone.student, phone.student.person.number)
         await revoke_device(phone.student, device.public)
@@ -128,11 +123,10 @@ def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Class
             assert await app.load_autosave("answer") == "Mine"
             assert await phone.submitted() == [[ESSAY]]
 
-    with_phone(classroom, scenario)
 
-
-def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         link = await phone.link(1)
         async with phone.tab(link) as app:
             assert "already paired" in app.status.message
@@ -144,8 +138,6 @@ def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Class
             assert await app.uploads.list() == []
             with pytest.raises(ClientError, match="expired"):
                 await app.session()
-
-    with_phone(classroom, scenario)
 
 
 @async_test
@@ -163,8 +155,9 @@ async def test_an_upload_survives_a_restart_of_the_gateway(
             assert await phone.submitted() == [[SCAN]]
 
 
-def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         await close_assignment(classroom.instructor, assignment=classroom.assignment)
         async with phone.tab() as app:
@@ -175,8 +168,6 @@ def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> No
             await close_assignment(classroom.instructor, assignment=classroom.assignment, closed=False)
             await app.uploads.retry(upload.id)
             assert await phone.submitted() == [[ESSAY]]
-
-    with_phone(classroom, scenario)
 
 
 async def reject_next_command_of(phone: Phone) -> None:
@@ -189,8 +180,9 @@ async def reject_next_command_of(phone: Phone) -> None:
     assert item.state is ItemState.REJECTED
 
 
-def test_a_rejection_that_a_slow_tab_handles_again_does_not_submit_twice(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_rejection_that_a_slow_tab_handles_again_does_not_submit_twice(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await phone.queue_offline(ESSAY)
         seen_by_both = dict(phone.storage)
         await reject_next_command_of(phone)
@@ -201,18 +193,15 @@ def test_a_rejection_that_a_slow_tab_handles_again_does_not_submit_twice(classro
                 await app.uploads.retry(upload.id)
                 assert await phone.submitted() == [[ESSAY]]
 
-    with_phone(classroom, scenario)
 
-
-def test_retries_do_not_keep_a_quota_exhausted(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            await app.uploads.add(classroom.assignment, "Essay", [SCAN])
-            upload = await failure(app)
-            assert "daily limit" in upload.error
-            assert await app.uploads.files(upload.id) == [SCAN]
-
-    with_phone(classroom, scenario, GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S)))
+@async_test
+async def test_retries_do_not_keep_a_quota_exhausted(classroom: Classroom) -> None:
+    limits = GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S))
+    async with paired_phone(classroom, limits) as phone, phone.tab() as app:
+        await app.uploads.add(classroom.assignment, "Essay", [SCAN])
+        upload = await failure(app)
+        assert "daily limit" in upload.error
+        assert await app.uploads.files(upload.id) == [SCAN]
 
 
 @async_test
@@ -227,8 +216,9 @@ async def test_a_wrong_clock_on_the_device_is_corrected(
             assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
 
 
-def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         phone.storage.clear()
         phone.storage.is_full = True
         async with phone.tab(await phone.link()) as app:
@@ -237,5 +227,3 @@ def test_a_link_is_not_used_up_by_a_browser_that_cannot_store_its_key(classroom:
             phone.storage.is_full = False
             app.wake()
             await eventually(lambda: app.status.state == "online")
-
-    with_phone(classroom, scenario)

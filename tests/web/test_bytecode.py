@@ -21,6 +21,7 @@ from lms_desktop.gateway.precompile import Precompiler, find_nodejs
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material
 from tests.web.chromium import open_phone, wait_for_status
 
@@ -73,7 +74,8 @@ def test_bytecode_is_reused_only_for_the_same_sources(site: Path, tmp_path: Path
     assert without_nodejs.compile_imports(changed, "import greeting") is None
 
 
-def test_modules_that_are_imported_on_demand_work(
+@async_test
+async def test_modules_that_are_imported_on_demand_work(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     paths = [tmp_path / f"{encoding}.txt" for encoding in ("cp1252", "utf-16", "utf-8-sig")]
@@ -85,30 +87,26 @@ def test_modules_that_are_imported_on_demand_work(
     with wave.open(str(recording), "wb") as sound:
         sound.setparams((1, 1, 8000, 0, "NONE", ""))
         sound.writeframes(bytes(8000))
-
-    async def run() -> None:
-        content = Material("Notes", text=r"Half is $\frac{1}{2}$ &hearts; <https://école.example>")
-        sent = await add_material(
-            classroom.instructor,
-            course=classroom.course,
-            content=content,
-            paths=[*paths, recording, subtitles],
-        )
-        await enable_gateway(classroom.admin, gateway.url)
-        async with open_phone(tmp_path / "profile") as phone:
-            page = await phone.new_page()
-            await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
-            await wait_for_status(page, "online")
-            await page.goto(f"{gateway.url}/#/material/{sent.record_id}")
-            await expect(page.locator("math mfrac")).to_be_visible()
-            for path in paths:
-                await page.get_by_role("link", name=path.name).click()
-                await expect(page.locator(".lines")).to_have_text(f"Un été en {path.stem} à 5 €")
-                await page.go_back()
-            await page.get_by_role("link", name=recording.name).click()
-            await expect(page.locator("audio")).to_have_js_property("textTracks.0.cues.0.text", "Bonjour")
-
-    asyncio.run(run())
+    content = Material("Notes", text=r"Half is $\frac{1}{2}$ &hearts; <https://école.example>")
+    sent = await add_material(
+        classroom.instructor,
+        course=classroom.course,
+        content=content,
+        paths=[*paths, recording, subtitles],
+    )
+    await enable_gateway(classroom.admin, gateway.url)
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
+        await wait_for_status(page, "online")
+        await page.goto(f"{gateway.url}/#/material/{sent.record_id}")
+        await expect(page.locator("math mfrac")).to_be_visible()
+        for path in paths:
+            await page.get_by_role("link", name=path.name).click()
+            await expect(page.locator(".lines")).to_have_text(f"Un été en {path.stem} à 5 €")
+            await page.go_back()
+        await page.get_by_role("link", name=recording.name).click()
+        await expect(page.locator("audio")).to_have_js_property("textTracks.0.cues.0.text", "Bonjour")
 
 
 @pytest.mark.slow

@@ -28,7 +28,7 @@ from tests.support.async_tests import async_test
 from tests.support.courses.discussions import add_topic, texts, topic_content
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, see, tap, wait_until_cached
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import paired_phone
 from tests.web.slow_line import open_line
 from tests.web.tab import Tab, go_offline, lose_confirmation
 
@@ -49,11 +49,11 @@ async def post(author: Session, topic: int, text: str, parent: int | None = None
     return (await write_post(author, assignment=topic, text=text, parent=parent)).record_id
 
 
-def test_each_mode_says_who_can_read_a_post(classroom: Classroom) -> None:
+@async_test
+async def test_each_mode_says_who_can_read_a_post(classroom: Classroom) -> None:
     staff = classroom.instructor
     classmate = classroom.students[1]
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         approved = await start_topic(classroom, topic_mode=TopicMode.APPROVE_FIRST)
         revealed = await start_topic(classroom, topic_mode=TopicMode.HIDDEN_UNTIL_REVEALED)
         async with phone.tab() as app:
@@ -75,13 +75,11 @@ def test_each_mode_says_who_can_read_a_post(classroom: Classroom) -> None:
             await tab.wait_for("erased by an administrator")
             assert "Theirs" not in tab.root.text
 
-    with_phone(classroom, scenario)
 
-
-def test_a_student_without_the_key_or_the_right_to_post_is_told_why(classroom: Classroom) -> None:
+@async_test
+async def test_a_student_without_the_key_or_the_right_to_post_is_told_why(classroom: Classroom) -> None:
     staff = classroom.instructor
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         student = phone.student.person.number
         await course.unenrol(staff, course=classroom.course, student=student)
         topic = await start_topic(classroom)
@@ -115,13 +113,11 @@ def test_a_student_without_the_key_or_the_right_to_post_is_told_why(classroom: C
             closed = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
             assert "This discussion is locked" in await tab.open(f"assignment/{closed}")
 
-    with_phone(classroom, scenario)
 
-
-def test_a_post_survives_a_lost_confirmation_once_and_its_grade_is_shown(classroom: Classroom) -> None:
+@async_test
+async def test_a_post_survives_a_lost_confirmation_once_and_its_grade_is_shown(classroom: Classroom) -> None:
     staff = classroom.instructor
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         topic = await start_topic(classroom)
         async with phone.tab() as app:
             tab = Tab(app)
@@ -150,16 +146,15 @@ def test_a_post_survives_a_lost_confirmation_once_and_its_grade_is_shown(classro
             text = await tab.follow("Later school days")
             assert text.index("8 of 10") < text.index("Say why.") < text.index("Yes")
 
-    with_phone(classroom, scenario)
 
-
-def test_a_post_at_night_waits_at_school_and_is_added_once(lab: Classroom) -> None:
+@async_test
+async def test_a_post_at_night_waits_at_school_and_is_added_once(lab: Classroom) -> None:
     server, *others = lab.school.nodes
 
     async def is_night() -> bool:
         return not (await server.status()).quorum
 
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(lab) as phone:
         topic = await start_topic(lab)
         async with phone.tab() as app:
             tab = Tab(app)
@@ -173,8 +168,6 @@ def test_a_post_at_night_waits_at_school_and_is_added_once(lab: Classroom) -> No
             await others[0].restart()
             await tab.wait_for("Edit")
             assert await texts(lab.instructor, topic) == ["Yes"]
-
-    with_phone(lab, scenario)
 
 
 async def fill_topic(staff: Session, topic: int, count: int) -> None:

@@ -26,9 +26,10 @@ from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.school.submissions.work_status import WorkState
 from tests.e2e.lab import Classroom, new_assignment
+from tests.support.async_tests import async_test
 from tests.support.files.pdf_text import page_text
 from tests.support.polling import eventually
-from tests.web.phone import ESSAY, Phone, with_phone
+from tests.web.phone import ESSAY, paired_phone
 from tests.web.tab import Tab
 
 CLAIM = "The device claims that it was submitted"
@@ -38,10 +39,11 @@ def read_rows(path: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(io.StringIO(path.read_text("utf-8-sig"))))
 
 
-def test_a_receipt_for_collected_work_names_the_student_and_the_collector(
+@async_test
+async def test_a_receipt_for_collected_work_names_the_student_and_the_collector(
     classroom: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff, student = classroom.instructor, phone.student
         file = FileEntry(ESSAY.name, len(ESSAY.data), hashlib.sha256(ESSAY.data).digest())
         item = await submit.submit_contents(
@@ -79,13 +81,12 @@ def test_a_receipt_for_collected_work_names_the_student_and_the_collector(
         with pytest.raises(NodeRequestError, match="not available on this device"):
             await classmate.link.call(GetReceipt(*item.key))
 
-    with_phone(classroom, scenario)
 
-
-def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
+@async_test
+async def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff, student = classroom.instructor, phone.student
         assignment = classroom.assignment = await new_assignment(classroom, due_in_ms=-20 * MINUTE)
         with patch("time.time", return_value=time.time() - 3600):
@@ -122,13 +123,12 @@ def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
         assert row["timing"] == "late"
         assert row["claimed_by_device"] != row["accepted"]
 
-    with_phone(classroom, scenario)
 
-
-def test_work_that_reaches_the_gateway_after_closing_is_kept_but_not_called_submitted(
+@async_test
+async def test_work_that_reaches_the_gateway_after_closing_is_kept_but_not_called_submitted(
     classroom: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         student = phone.student
         closes = await staff.now_ms() - 20 * MINUTE
@@ -152,5 +152,3 @@ def test_work_that_reaches_the_gateway_after_closing_is_kept_but_not_called_subm
         await asyncio.to_thread(verify.main, [str(path), "--data", str(classroom.school.nodes[0].data)])
         for text in (pypdf.PdfReader(path).pages[0].extract_text(), capsys.readouterr().out):
             assert "It does not count unless staff accept it." in " ".join(text.split())
-
-    with_phone(classroom, scenario)

@@ -19,7 +19,7 @@ from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
-from tests.web.phone import MemoryStorage, Phone, with_phone
+from tests.web.phone import MemoryStorage, Phone, paired_phone
 from tests.web.sample_content import add_image, add_worksheet
 from tests.web.tab import Tab
 
@@ -45,10 +45,11 @@ async def open_offline(phone: Phone, route: str, link: str = "") -> Tab:
         phone.is_online = True
 
 
-def test_on_mobile_data_only_what_the_student_asks_for_is_downloaded(
+@async_test
+async def test_on_mobile_data_only_what_the_student_asks_for_is_downloaded(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         worksheet = await add_worksheet(classroom, tmp_path)
         route = f"assignment/{worksheet}"
         async with phone.tab() as app:
@@ -72,16 +73,14 @@ def test_on_mobile_data_only_what_the_student_asks_for_is_downloaded(
                 await Tab(app).open(route)
         assert not await phone.storage.names("course-file/")
 
-    with_phone(classroom, scenario)
 
-
-def test_the_offline_status_is_refreshed_when_staff_replace_an_attachment(
+@async_test
+async def test_the_offline_status_is_refreshed_when_staff_replace_an_attachment(
     classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     corrected = tmp_path / "corrected.txt"
     corrected.write_text("Label the tentacles.")
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         worksheet = await add_worksheet(classroom, tmp_path)
         async with phone.tab() as app:
@@ -98,13 +97,12 @@ def test_the_offline_status_is_refreshed_when_staff_replace_an_attachment(
             assert "Keep offline" in await tab.open()
             assert "files" in events, "a browser has loaded the status before the screen arrives"
 
-    with_phone(classroom, scenario)
 
-
-def test_the_next_attachment_is_downloaded_while_the_page_is_still_reconnecting(
+@async_test
+async def test_the_next_attachment_is_downloaded_while_the_page_is_still_reconnecting(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         worksheet = await add_worksheet(classroom, tmp_path)
         async with phone.tab() as app:
             reader = await FileReader.open(app, FilesAddress(Origin.ATTACHMENTS, worksheet))
@@ -115,11 +113,10 @@ def test_the_next_attachment_is_downloaded_while_the_page_is_still_reconnecting(
             phone.is_online = True
             assert await reader.read(tasks) == b"Label the polyp."
 
-    with_phone(classroom, scenario)
 
-
-def test_the_image_of_a_page_is_kept_but_not_that_of_an_announcement(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_the_image_of_a_page_is_kept_but_not_that_of_an_announcement(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         text = await add_image(classroom)
         await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", text))
@@ -133,11 +130,12 @@ def test_the_image_of_a_page_is_kept_but_not_that_of_an_announcement(classroom: 
             await tab.open(f"material/{page.record_id}")
         assert (await open_offline(phone, f"material/{page.record_id}")).find("file") == image
 
-    with_phone(classroom, scenario)
 
-
-def test_a_full_device_does_not_repeat_downloads_and_says_so(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_full_device_does_not_repeat_downloads_and_says_so(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async with paired_phone(classroom) as phone:
         worksheet = await add_worksheet(classroom, tmp_path)
         async with phone.tab() as app:
             await shell.prefetch(app)
@@ -149,8 +147,6 @@ def test_a_full_device_does_not_repeat_downloads_and_says_so(classroom: Classroo
             await tab.open(f"assignment/{worksheet}")
             with pytest.raises(FileWriteError, match="cannot store these files"):
                 await tab.press("Keep offline")
-
-    with_phone(classroom, scenario)
 
 
 @async_test

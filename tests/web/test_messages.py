@@ -8,16 +8,17 @@ from lms_desktop.client.messages import sending, threads
 from lms_desktop.web.elements import call
 from lms_desktop.web.screens import messages
 from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import paired_phone
 from tests.web.tab import Tab, go_offline, lose_confirmation
 
 
-def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classroom: Classroom) -> None:
+@async_test
+async def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classroom: Classroom) -> None:
     staff = classroom.instructor
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         everyone = [student.person.number for student in classroom.students]
         await sending.message_students(
             staff, course=classroom.course, assignment=classroom.assignment, students=everyone, text="See me."
@@ -55,41 +56,34 @@ def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classro
             assert not any(b"At noon?" in value for value in phone.storage.values())
             assert (await threads.load_counts(staff)).unanswered == 1
 
-    with_phone(classroom, scenario)
 
-
-def test_student_starts_a_thread_and_reads_the_class_answer(classroom: Classroom) -> None:
+@async_test
+async def test_student_starts_a_thread_and_reads_the_class_answer(classroom: Classroom) -> None:
     staff = classroom.instructor
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
 
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            tab = Tab(app)
+        async def is_read() -> bool:
+            return await messages.unread_badge(app) is None
 
-            async def is_read() -> bool:
-                return await messages.unread_badge(app) is None
-
-            assert "No messages yet" in await tab.open("messages")
-            await tab.follow("New message")
-            await tab.press("Send", text="Is there a test?")
-            assert "Unanswered" in tab.root.text
-            await threads.publish_class_answer(
-                staff, course=classroom.course, title="The test", text="Friday."
-            )
-            assert not await is_read()
-            await tab.open("messages")
-            assert "Friday." in await tab.follow("The test")
-            await eventually(is_read)
-            await course.unenrol(staff, course=classroom.course, student=phone.student.person.number)
-            await tab.open("messages")
-            assert "no longer in this course" in await tab.follow("Is there a test?")
-
-    with_phone(classroom, scenario)
+        assert "No messages yet" in await tab.open("messages")
+        await tab.follow("New message")
+        await tab.press("Send", text="Is there a test?")
+        assert "Unanswered" in tab.root.text
+        await threads.publish_class_answer(staff, course=classroom.course, title="The test", text="Friday.")
+        assert not await is_read()
+        await tab.open("messages")
+        assert "Friday." in await tab.follow("The test")
+        await eventually(is_read)
+        await course.unenrol(staff, course=classroom.course, student=phone.student.person.number)
+        await tab.open("messages")
+        assert "no longer in this course" in await tab.follow("Is there a test?")
 
 
-def test_retry_after_a_lost_confirmation_sends_the_message_once(classroom: Classroom) -> None:
+@async_test
+async def test_retry_after_a_lost_confirmation_sends_the_message_once(classroom: Classroom) -> None:
     staff = classroom.instructor
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         question = (
             await threads.ask_instructor(phone.student, course=classroom.course, text="Why?")
         ).record_id
@@ -113,13 +107,11 @@ def test_retry_after_a_lost_confirmation_sends_the_message_once(classroom: Class
             await tab.press("Send", text="OK")  # typed again, on purpose
             assert await replies() == ["OK", "OK"]
 
-    with_phone(classroom, scenario)
 
-
-def test_a_rejected_message_can_be_sent_again(classroom: Classroom) -> None:
+@async_test
+async def test_a_rejected_message_can_be_sent_again(classroom: Classroom) -> None:
     staff = classroom.instructor
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         student = phone.student.person.number
         async with phone.tab() as app:
             tab = Tab(app)
@@ -135,11 +127,10 @@ def test_a_rejected_message_can_be_sent_again(classroom: Classroom) -> None:
             posts = (await threads.load_thread(staff, question=thread.question)).posts
             assert [post.text for post in posts] == ["First", "Second"]
 
-    with_phone(classroom, scenario)
 
-
-def test_to_do_gives_back_every_rejected_message(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_to_do_gives_back_every_rejected_message(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         student = phone.student
         asked = await threads.ask_instructor(student, course=classroom.course, text="Why?")
         await course.archive_course(classroom.instructor, course=classroom.course)
@@ -154,5 +145,3 @@ def test_to_do_gives_back_every_rejected_message(classroom: Classroom) -> None:
             assert "Message to the instructorFirst reply" in tab.root.text
             assert "Second reply" in tab.root.text
         assert not any(b"First reply" in value for value in phone.storage.values())
-
-    with_phone(classroom, scenario)

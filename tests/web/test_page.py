@@ -1,8 +1,10 @@
 """A student uses the page in Chromium, on a 390x844 screen."""
 
 import asyncio
+from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from playwright.async_api import expect
 
 from lms_desktop.cli import verify
@@ -61,7 +63,16 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
     await release_grades(staff, preview=await preview_release(staff, assignment=lab.assignment))
 
 
-def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: Path, tmp_path: Path) -> None:
+@pytest.fixture
+def laptop(lab: Classroom) -> Iterator[Laptop]:
+    with add_laptop(lab, is_firewalled=True) as laptop:
+        yield laptop
+
+
+@async_test
+async def test_homework_at_night_is_graded_on_an_offline_laptop(
+    lab: Classroom, laptop: Laptop, site: Path, tmp_path: Path
+) -> None:
     server, *others = lab.school.nodes
     student, photos = lab.students[0], {plain_photo("white"), plain_photo("silver")}
 
@@ -69,7 +80,7 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
         tutor = await get_tutor_state(lab.instructor, course=lab.course)
         return not (await server.status()).quorum and tutor.state == "ready" and tutor.total == 2
 
-    async def run() -> None:
+    with GatewayProcess(server.data, site) as gateway, run_caddy(tmp_path, gateway.port) as proxy:
         laptop.node.stop()
         await add_material(lab.instructor, course=lab.course, content=Material("Ice", text=FACT))
         await enable_gateway(lab.admin, proxy.url)
@@ -113,13 +124,6 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
             await tap(page, "View annotations")
             await see(page, "Say why the loop must end")
             await expect(page.locator(".sheet svg circle")).to_have_count(2)
-
-    with (
-        GatewayProcess(server.data, site) as gateway,
-        run_caddy(tmp_path, gateway.port) as proxy,
-        add_laptop(lab, is_firewalled=True) as laptop,
-    ):
-        asyncio.run(run())
 
 
 @async_test

@@ -1,6 +1,5 @@
 """A student photographs their work, in Chromium."""
 
-import asyncio
 import contextlib
 import io
 from pathlib import Path
@@ -21,6 +20,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.web.photos import MAX_PIXELS
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
 from tests.web.photos import camera_photo, save_image
@@ -60,7 +60,8 @@ async def press_by_keyboard(page: Page, name: str) -> None:
     await page.keyboard.press("Enter")
 
 
-def test_photos_are_ordered_rotated_and_combined_offline(
+@async_test
+async def test_photos_are_ordered_rotated_and_combined_offline(
     classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
 ) -> None:
     staff = classroom.instructor
@@ -70,45 +71,41 @@ def test_photos_are_ordered_rotated_and_combined_offline(
     )
     red = camera_photo("red")
     damaged = red[: len(red) // 2]
+    work = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
+    await enable_gateway(classroom.admin, gateway.url)
+    async with open_phone(tmp_path / "profile") as phone:
+        page = await phone.new_page()
+        await page.goto((await offer_pairing(student, label="Phone")).url)
+        await wait_for_status(page, "online")
+        await wait_until_cached(page)
+        await page.get_by_role("link", name="Reef").click()
+        await page.get_by_label("Take a photo").wait_for()
+        gateway.kill()
+        await wait_for_status(page, "offline")
 
-    async def run() -> dict[str, bytes]:
-        work = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
-        await enable_gateway(classroom.admin, gateway.url)
-        async with open_phone(tmp_path / "profile") as phone:
-            page = await phone.new_page()
-            await page.goto((await offer_pairing(student, label="Phone")).url)
-            await wait_for_status(page, "online")
-            await wait_until_cached(page)
-            await page.get_by_role("link", name="Reef").click()
-            await page.get_by_label("Take a photo").wait_for()
-            gateway.kill()
-            await wait_for_status(page, "offline")
+        await choose(page, "Take a photo", "image.jpg", red)
+        await choose(page, "Take a photo", "image.jpg", camera_photo("blue"))
+        await choose(page, "Add files", "graph.png", save_image(Image.new("RGBA", (300, 100)), "PNG"))
+        await choose(page, "Add files", "cut.jpg", damaged)
+        await expect(page.locator("#announcer")).to_contain_text("This browser cannot open this image")
+        await expect(page.get_by_role("button", name="One PDF")).to_have_attribute("aria-pressed", "true")
+        await expect(page.locator(".thumbnail img").first).to_have_js_property("naturalWidth", 194)
 
-            await choose(page, "Take a photo", "image.jpg", red)
-            await choose(page, "Take a photo", "image.jpg", camera_photo("blue"))
-            await choose(page, "Add files", "graph.png", save_image(Image.new("RGBA", (300, 100)), "PNG"))
-            await choose(page, "Add files", "cut.jpg", damaged)
-            await expect(page.locator("#announcer")).to_contain_text("This browser cannot open this image")
-            await expect(page.get_by_role("button", name="One PDF")).to_have_attribute("aria-pressed", "true")
-            await expect(page.locator(".thumbnail img").first).to_have_js_property("naturalWidth", 194)
+        await press_by_keyboard(page, "Move image_02.jpg up")
+        await expect(page.locator("#announcer")).to_contain_text("Page 1: image_02.jpg")
+        await expect(page.get_by_role("button", name="Move image_02.jpg up")).to_be_focused()
+        await press_by_keyboard(page, "Rotate image.jpg")
+        await expect(page.locator("#announcer")).to_contain_text("Rotated 90°")
+        assert await page.evaluate("document.documentElement.scrollWidth") <= 390
+        await press_by_keyboard(page, "Submit")
+        await expect(page.locator("#form")).to_contain_text("photos.pdf")
 
-            await press_by_keyboard(page, "Move image_02.jpg up")
-            await expect(page.locator("#announcer")).to_contain_text("Page 1: image_02.jpg")
-            await expect(page.get_by_role("button", name="Move image_02.jpg up")).to_be_focused()
-            await press_by_keyboard(page, "Rotate image.jpg")
-            await expect(page.locator("#announcer")).to_contain_text("Rotated 90°")
-            assert await page.evaluate("document.documentElement.scrollWidth") <= 390
-            await press_by_keyboard(page, "Submit")
-            await expect(page.locator("#form")).to_contain_text("photos.pdf")
-
-            gateway.start()
-            (version,) = await eventually(
-                lambda: student.query(list_submission_versions, work, student.person.number, ())
-            )
-        stored = await open_own_submission(student, version=version)
-        return {file.name: await stored.read(file) for file in stored.files}
-
-    files = asyncio.run(run())
+        gateway.start()
+        (version,) = await eventually(
+            lambda: student.query(list_submission_versions, work, student.person.number, ())
+        )
+    stored = await open_own_submission(student, version=version)
+    files = {file.name: await stored.read(file) for file in stored.files}
 
     assert files.keys() == {"cut.jpg", "photos.pdf"}
     assert files["cut.jpg"] == damaged

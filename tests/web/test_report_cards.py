@@ -7,10 +7,11 @@ from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
 from lms_desktop.web.screens import report_cards
 from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
 from tests.support.grades.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.grades.terms import define_terms
 from tests.support.polling import eventually
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import paired_phone
 from tests.web.tab import Tab
 
 
@@ -18,8 +19,11 @@ async def has_read_every_card(student: Session) -> bool:
     return not await list_new_cards(student)
 
 
-def test_student_reads_and_downloads_their_card_after_leaving_the_tutor_group(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_student_reads_and_downloads_their_card_after_leaving_the_tutor_group(
+    classroom: Classroom,
+) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         mia, yusuf = classroom.students
         group = await add_tutor_group(classroom.admin, staff, classroom.students)
@@ -43,5 +47,3 @@ def test_student_reads_and_downloads_their_card_after_leaving_the_tutor_group(cl
         assert effect.download is not None
         assert effect.download[1] == await read_blob(staff, card.blob)
         assert not any(b"Hers" in value or b"%PDF" in value for value in phone.storage.values())
-
-    with_phone(classroom, scenario)

@@ -8,14 +8,16 @@ from lms_desktop.client.messages import threads
 from lms_desktop.web.screens import discussions, grades, shell
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.async_tests import async_test
 from tests.support.courses.discussions import add_topic
 from tests.support.small_school.rubric import grade_sample
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import paired_phone
 from tests.web.round_trips import count_round_trips
 
 
-def test_screens_send_independent_queries_together(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_screens_send_independent_queries_together(classroom: Classroom, tmp_path: Path) -> None:
+    async with paired_phone(classroom) as phone:
         graded = [await new_assignment(classroom) for _number in range(3)]
         for work in graded:
             await submit_file(phone.student, work, pdfs.sample(tmp_path))
@@ -60,5 +62,3 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
             "course grades": 4,
             "totals": 4,
         }
-
-    with_phone(classroom, scenario)

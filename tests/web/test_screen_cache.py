@@ -26,7 +26,7 @@ from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.support.quizzes.exams import open_exam
-from tests.web.phone import ESSAY, MemoryStorage, Phone, with_phone
+from tests.web.phone import ESSAY, MemoryStorage, Phone, paired_phone
 from tests.web.sample_content import SECRETS, add_essay, plant_secrets
 from tests.web.tab import Tab
 
@@ -60,8 +60,9 @@ async def test_the_cache_drops_its_oldest_and_oversized_copies() -> None:
     assert await cache.load("249", 3_600) is None
 
 
-def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: Path) -> None:
+    async with paired_phone(classroom) as phone:
         graded = await plant_secrets(classroom, tmp_path)
         page = Material("Ice", text="It floats.")
         material = (await add_material(classroom.instructor, course=classroom.course, content=page)).record_id
@@ -89,11 +90,10 @@ def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: 
         assert "Submit a PDF." in kept[f"assignment/{graded}"].text
         assert "It floats." in kept[f"material/{material}"].text
 
-    with_phone(classroom, scenario)
 
-
-def test_assignments_on_to_do_are_stored_unopened_and_with_absolute_dates(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_assignments_on_to_do_are_stored_unopened_and_with_absolute_dates(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         essay = await add_essay(classroom, await phone.student.now_ms() + DAY_MS)
         async with phone.tab() as app:
             tab = Tab(app)
@@ -112,8 +112,6 @@ def test_assignments_on_to_do_are_stored_unopened_and_with_absolute_dates(classr
             with pytest.raises(InvalidInputError):
                 await tab.open(f"assignment/{essay}")
             assert f"assignment/{essay}" not in copies(phone.storage)
-
-    with_phone(classroom, scenario)
 
 
 async def revoke(phone: Phone) -> None:
@@ -134,7 +132,8 @@ async def turn_off(phone: Phone) -> None:
 @pytest.mark.parametrize(
     ("end_access", "is_open"), [(revoke, True), (revoke, False), (start_exam, True), (turn_off, True)]
 )
-def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
+@async_test
+async def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
     classroom: Classroom,
     monkeypatch: pytest.MonkeyPatch,
     end_access: Callable[[Phone], Awaitable[None]],
@@ -151,7 +150,7 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
         assert [each.title for each in (await app.selections.load_all()).values()] == ["Essay"]
         assert await app.load_autosave("answer/1") == "Draft"
 
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await shell.prefetch(app)
             await app.selections.add(classroom.assignment, "Essay", "", ESSAY)
@@ -165,11 +164,10 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
                 await end_access(phone)
             await assert_deleted(phone, app)
 
-    with_phone(classroom, scenario)
 
-
-def test_copies_expire_with_the_pairing(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_copies_expire_with_the_pairing(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await shell.prefetch(app)
         (device,) = await load_devices(phone.student, phone.student.person.number)
@@ -180,12 +178,13 @@ def test_copies_expire_with_the_pairing(classroom: Classroom, monkeypatch: pytes
             assert app.status.state == "unpaired"
             await eventually(lambda: not copies(phone.storage), "the copies to be deleted")
 
-    with_phone(classroom, scenario)
-
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-def test_pairing_with_another_student_deletes_the_copies(classroom: Classroom, is_interrupted: bool) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_pairing_with_another_student_deletes_the_copies(
+    classroom: Classroom, is_interrupted: bool
+) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await shell.prefetch(app)
         assert "" in copies(phone.storage)
@@ -195,20 +194,22 @@ def test_pairing_with_another_student_deletes_the_copies(classroom: Classroom, i
             assert app.status.state == ("offline" if is_interrupted else "online")
             assert not copies(phone.storage)
 
-    with_phone(classroom, scenario)
 
-
-def test_a_screen_outside_the_stored_routes_is_not_stored_even_if_it_is_marked(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_screen_outside_the_stored_routes_is_not_stored_even_if_it_is_marked(
+    classroom: Classroom,
+) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             assert "Instructions" in await Tab(app).open(f"grade/{classroom.assignment}")
         assert not copies(phone.storage)
 
-    with_phone(classroom, scenario)
 
-
-def test_returned_work_adds_nothing_to_the_copies_or_above_them(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_returned_work_adds_nothing_to_the_copies_or_above_them(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async with paired_phone(classroom) as phone:
         graded = await plant_secrets(classroom, tmp_path)
         version = (await load_assignment_details(phone.student, assignment=graded)).versions[0]
         await extensions.set_resubmission(
@@ -226,10 +227,9 @@ def test_returned_work_adds_nothing_to_the_copies_or_above_them(classroom: Class
             text = await tab.follow("18 / 20")
             assert text.index("18 of 20") < text.index("Instructions")
 
-    with_phone(classroom, scenario)
 
-
-def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom: Classroom) -> None:
+@async_test
+async def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom: Classroom) -> None:
     route = f"assignment/{classroom.assignment}"
 
     async def open_copy(phone: Phone) -> Tab:
@@ -241,7 +241,7 @@ def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom: Class
         phone.is_online = True
         return tab
 
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await Tab(app).open(route)
             await app.uploads.add(classroom.assignment, "Essay", [ESSAY])
@@ -251,11 +251,10 @@ def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom: Class
             await Tab(app).open(route)
         assert "The school has received your work" not in (await open_copy(phone)).root.text
 
-    with_phone(classroom, scenario)
 
-
-def test_a_damaged_pairing_deletes_the_copies(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_damaged_pairing_deletes_the_copies(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await shell.prefetch(app)
         assert "" in copies(phone.storage)
@@ -263,25 +262,22 @@ def test_a_damaged_pairing_deletes_the_copies(classroom: Classroom) -> None:
         async with phone.tab():
             assert not copies(phone.storage)
 
-    with_phone(classroom, scenario)
+
+@async_test
+async def test_signing_out_offline_deletes_the_copies_of_every_tab(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone, phone.tab() as other:
+        await shell.prefetch(other)
+        phone.is_online = False
+        async with phone.tab() as app:
+            assert "" in copies(phone.storage)
+            await app.forget()
+        await other.store_screen("#/", h("p", "It was loading meanwhile."))
+        assert phone.storage == {}
 
 
-def test_signing_out_offline_deletes_the_copies_of_every_tab(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as other:
-            await shell.prefetch(other)
-            phone.is_online = False
-            async with phone.tab() as app:
-                assert "" in copies(phone.storage)
-                await app.forget()
-            await other.store_screen("#/", h("p", "It was loading meanwhile."))
-            assert phone.storage == {}
-
-    with_phone(classroom, scenario)
-
-
-def test_drafts_typed_offline_and_at_school_both_survive_a_submission(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_drafts_typed_offline_and_at_school_both_survive_a_submission(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         essay = await add_essay(classroom)
         route = f"assignment/{essay}"
         async with phone.tab() as app:
@@ -309,5 +305,3 @@ def test_drafts_typed_offline_and_at_school_both_survive_a_submission(classroom:
         await reopened.load()
         reopened.stop()
         assert reopened.answer.text == "In the lab"
-
-    with_phone(classroom, scenario)

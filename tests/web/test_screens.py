@@ -26,18 +26,20 @@ from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import add_material, archive_assignment
 from tests.support.paper.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
 from tests.tutor.languages import HINDI_LESSON
-from tests.web.phone import ESSAY, Phone, failure, with_phone
+from tests.web.phone import ESSAY, failure, paired_phone
 from tests.web.stranded_work import list_rejected, strand_work
 from tests.web.tab import Tab, go_offline
 
 
-def test_a_quiz_on_paper_says_so_and_does_not_send_students_to_a_computer(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_quiz_on_paper_says_so_and_does_not_send_students_to_a_computer(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         quiz = await publish_test(classroom.instructor, classroom.course)
         async with phone.tab() as app:
             tab = Tab(app)
@@ -47,11 +49,10 @@ def test_a_quiz_on_paper_says_so_and_does_not_send_students_to_a_computer(classr
                 assert "at school" not in text
             assert "school computer" not in text
 
-    with_phone(classroom, scenario)
 
-
-def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         now = await staff.now_ms()
         for title, due in (("Chapter 2", now - HOUR_MS), ("Chapter 3", now + DAY_MS)):
@@ -69,11 +70,10 @@ def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) 
             assert "There is nothing to submit" in await tab.follow("Chapter 2")
             assert not [each for each in tab.root.walk() if each.attrs.get("id") == "form"]
 
-    with_phone(classroom, scenario)
 
-
-def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:
+    async with paired_phone(classroom) as phone:
         staff, student = classroom.instructor, phone.student.person.number
         scheme = GradingScheme(late=LatePolicy(1000, 5000))
         await save_scheme(staff, course=classroom.course, scheme=scheme, replaces=None)
@@ -111,13 +111,11 @@ def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_
             assert "Regraded" in await tab.open()
             assert "See chapter 2." in await tab.follow("notes.md")
 
-    with_phone(classroom, scenario)
 
-
-def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: Path) -> None:
     (svg := tmp_path / "map.svg").write_text("<svg><script>steal()</script></svg>")
-
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff, number = classroom.instructor, classroom.course
         await announcements.publish(staff, course=number, content=Announcement("Trip", "Bring **boots**."))
         await add_material(staff, course=number, content=Material("Ice", text="It *floats*."))
@@ -146,11 +144,10 @@ def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: 
                 with pytest.raises(InvalidInputError, match="not available"):
                     await tab.open(route)
 
-    with_phone(classroom, scenario)
 
-
-def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         async with phone.tab() as app:
             await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
             for photo in (b"one", b"two"):
@@ -179,22 +176,19 @@ def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classro
             await tab.open()
             assert "Page 2 is blurred" in await tab.follow("Unsubmitted")
 
-    with_phone(classroom, scenario)
+
+@async_test
+async def test_chosen_files_are_listed_in_the_order_that_the_instructor_sees(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+        await tab.choose(ChosenFile("flower.txt", b"one"))
+        shown = await tab.choose(ChosenFile("china.txt", b"two"))
+        assert shown.index("china.txt") < shown.index("flower.txt")
 
 
-def test_chosen_files_are_listed_in_the_order_that_the_instructor_sees(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
-            await tab.choose(ChosenFile("flower.txt", b"one"))
-            shown = await tab.choose(ChosenFile("china.txt", b"two"))
-            assert shown.index("china.txt") < shown.index("flower.txt")
-
-    with_phone(classroom, scenario)
-
-
-def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         staff = lab.instructor
         content = Assignment(
             "Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100, submission_type=SubmissionType.TEXT
@@ -222,11 +216,10 @@ def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
             await tab.press("Insert your last answer")
             assert tab.find("value") == "Un été"
 
-    with_phone(lab, scenario)
 
-
-def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         content = Assignment(
             "Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100, submission_type=SubmissionType.TEXT
@@ -250,11 +243,10 @@ def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom)
             assert "Not submitted" in await tab.open()
             assert (await tab.press("answer.txt")).download == ("answer.txt", "Un été\n\nchaud".encode())
 
-    with_phone(classroom, scenario)
 
-
-def test_work_that_is_queued_while_its_assignment_is_unpublished_is_kept(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_work_that_is_queued_while_its_assignment_is_unpublished_is_kept(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         await phone.queue_offline(ESSAY)
         row = await course.get_assignment(staff, classroom.assignment)
@@ -264,11 +256,10 @@ def test_work_that_is_queued_while_its_assignment_is_unpublished_is_kept(classro
             assert await app.uploads.files(upload.id) == [ESSAY]
             assert "This assignment is no longer available." in await Tab(app).open("")
 
-    with_phone(classroom, scenario)
 
-
-def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         files = Assignment("Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100)
         text = replace(files, submission_type=SubmissionType.TEXT)
@@ -280,11 +271,10 @@ def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classr
             await tab.wait_for("Take a photo")
             assert "Un été" in tab.root.text
 
-    with_phone(classroom, scenario)
 
-
-def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         gateway, other, _third = lab.school.nodes
         work = lab.assignment
         arrival, _admin = await strand_work(phone)
@@ -309,24 +299,21 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab:
             await tab.press("Clear notice")
             assert "Your submission was rejected" not in await tab.open()
 
-    with_phone(lab, scenario)
+
+@async_test
+async def test_typed_work_can_be_checked(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(f"tutor/{classroom.course}")
+        await tab.run(tab.find("input"), text="52 - 37 = 25")
+        await tab.press("Check my work")
+        await tab.wait_for("The first mistake that I found is in “52 - 37 = 25”")
+        await tab.wait_for("does not follow")
 
 
-def test_typed_work_can_be_checked(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            tab = Tab(app)
-            await tab.open(f"tutor/{classroom.course}")
-            await tab.run(tab.find("input"), text="52 - 37 = 25")
-            await tab.press("Check my work")
-            await tab.wait_for("The first mistake that I found is in “52 - 37 = 25”")
-            await tab.wait_for("does not follow")
-
-    with_phone(classroom, scenario)
-
-
-def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         questions = "1. जड़ें मिट्टी से क्या सोखती हैं?\n2. पत्तियाँ भोजन कैसे बनाती हैं?"
         page = Material("पौधे", text=f"{HINDI_LESSON}\n\n{questions}")
         await add_material(classroom.instructor, course=classroom.course, content=page)
@@ -339,11 +326,12 @@ def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Cl
                 await tab.wait_for("The answer is complete")
                 await tab.press("New conversation")
 
-    with_phone(classroom, scenario)
 
-
-def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(
+    classroom: Classroom,
+) -> None:
+    async with paired_phone(classroom) as phone:
         message = get_safety_message(phone.student)
         async with phone.tab() as app:
             tab = Tab(app)
@@ -357,5 +345,3 @@ def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(class
             await tab.press("Send", text=tab.find("value"))
             (thread,) = await list_course_threads(classroom.instructor)
             assert thread.text.startswith("I need help.")
-
-    with_phone(classroom, scenario)

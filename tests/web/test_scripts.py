@@ -34,7 +34,7 @@ from tests.support.paper.returned_scripts import (
 )
 from tests.support.paper.scripts import give_script, page_jpeg, upload_page
 from tests.web.chromium import open_phone, see, tap
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import Phone, paired_phone, with_phone
 from tests.web.round_trips import count_round_trips
 from tests.web.tab import Tab, lose_confirmation
 
@@ -43,8 +43,9 @@ def images(tab: Tab) -> list[bytes]:
     return [each.attrs["file"]["data"] for each in tab.root.walk() if "file" in each.attrs]
 
 
-def test_a_script_appears_with_its_grade_and_again_when_it_is_corrected(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_script_appears_with_its_grade_and_again_when_it_is_corrected(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         student = phone.student.person.number
         work = await add_paper_assignment(staff, classroom.course)
@@ -84,11 +85,10 @@ def test_a_script_appears_with_its_grade_and_again_when_it_is_corrected(classroo
         assert b"Map test" in stored
         assert not [secret for secret in (page_jpeg(2), COMMENT.encode(), b"script") if secret in stored]
 
-    with_phone(classroom, scenario)
 
-
-def test_an_absent_student_is_told_so_once_it_is_released(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_an_absent_student_is_told_so_once_it_is_released(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         student = phone.student.person.number
         work = await add_paper_assignment(staff, classroom.course)
@@ -101,14 +101,13 @@ def test_an_absent_student_is_told_so_once_it_is_released(classroom: Classroom) 
             shown = await tab.follow("New grade")
             assert ("You were marked absent" in shown, "View script" in shown) == (True, False)
 
-    with_phone(classroom, scenario)
-
 
 @pytest.mark.parametrize("show_answers", [True, False])
-def test_answers_have_the_printed_letters_and_the_key_only_if_it_is_released(
+@async_test
+async def test_answers_have_the_printed_letters_and_the_key_only_if_it_is_released(
     classroom: Classroom, show_answers: bool
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         student = phone.student.person.number
         quiz = await return_quiz(staff, classroom.course, student, show_answers=show_answers)
@@ -135,11 +134,10 @@ def test_answers_have_the_printed_letters_and_the_key_only_if_it_is_released(
         key = (f"Correct answer: {mercury}", "Correct answer", "(Oslo)", "SECRET")
         assert [text in shown for text in key] == [show_answers] * len(key)
 
-    with_phone(classroom, scenario)
 
-
-def test_a_request_about_a_question_is_sent_once_and_answered(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_request_about_a_question_is_sent_once_and_answered(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         quiz = await return_quiz(staff, classroom.course, phone.student.person.number)
         scope: dict[str, Any] = {"course": quiz.course, "assignment": quiz.assignment}
@@ -168,8 +166,6 @@ def test_a_request_about_a_question_is_sent_once_and_answered(classroom: Classro
                 await tab.press("Send", subject=essay, text="Please.")
             assert "Request a regrade" not in await tab.open(f"answers/{quiz.assignment}")
             assert "Regrade requests are closed" in await tab.open(f"grade/{quiz.assignment}")
-
-    with_phone(classroom, scenario)
 
 
 @pytest.mark.slow

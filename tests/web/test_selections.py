@@ -10,7 +10,8 @@ from lms_desktop.client.courses.file_requirements import parse_requirements
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.web.uploads import ChosenFile
 from tests.e2e.lab import Classroom
-from tests.web.phone import ESSAY, Phone, with_phone
+from tests.support.async_tests import async_test
+from tests.web.phone import ESSAY, paired_phone
 from tests.web.photos import camera_photo, save_image
 from tests.web.tab import Tab, go_offline
 
@@ -43,66 +44,62 @@ def test_photos_become_a_pdf_by_default_only_if_nothing_else_is_asked_for(requir
     assert required_pdf_name(parse_requirements(required)) == name
 
 
-def test_only_photos_are_changed_and_their_order_is_kept(classroom: Classroom) -> None:
+@async_test
+async def test_only_photos_are_changed_and_their_order_is_kept(classroom: Classroom) -> None:
     drawing = ChosenFile("drawing.png", save_image(Image.new("RGB", LARGE, "blue"), "PNG"))
     small = ChosenFile("small.jpg", camera_photo("red", SMALL))
     heic = ChosenFile("page.heic", b"\0\0\0\x18ftypheic")
-
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            tab = Tab(app)
-            await tab.open(f"assignment/{classroom.assignment}")
-            await tab.choose(ChosenFile("page.jpg", camera_photo("white", LARGE)), drawing, small, ESSAY)
-            assert "This browser cannot open this image" in await tab.choose(heic)
-            taken = ChosenFile("image.jpg", camera_photo("green", SMALL))
-            await tab.run(
-                next(e.attrs["action"] for e in tab.root.walk() if "capture" in e.attrs), files=[taken]
-            )
-            await press(tab, "Move small.jpg up")
-            assert "Renamed" not in tab.root.text
-            await tab.press("Submit", note="")
-            (files,) = await phone.submitted()
-            assert [file.name for file in files] == [
-                *("01_page.jpg", "02_small.jpg", "03_drawing.png", "04_image.jpg"),
-                *(ESSAY.name, heic.name),
-            ]
-            assert [file.data for file in files[1:3]] == [small.data, drawing.data]
-            assert files[4:] == [ESSAY, heic]
-            assert [size_of(files[0]), size_of(files[3])] == [(900, 1200), (300, 400)]
-            await tab.open()
-            assert not [key for key in phone.storage if "/select" in key], "the originals are deleted"
-
-    with_phone(classroom, scenario)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(f"assignment/{classroom.assignment}")
+        await tab.choose(ChosenFile("page.jpg", camera_photo("white", LARGE)), drawing, small, ESSAY)
+        assert "This browser cannot open this image" in await tab.choose(heic)
+        taken = ChosenFile("image.jpg", camera_photo("green", SMALL))
+        await tab.run(next(e.attrs["action"] for e in tab.root.walk() if "capture" in e.attrs), files=[taken])
+        await press(tab, "Move small.jpg up")
+        assert "Renamed" not in tab.root.text
+        await tab.press("Submit", note="")
+        (files,) = await phone.submitted()
+        assert [file.name for file in files] == [
+            *("01_page.jpg", "02_small.jpg", "03_drawing.png", "04_image.jpg"),
+            *(ESSAY.name, heic.name),
+        ]
+        assert [file.data for file in files[1:3]] == [small.data, drawing.data]
+        assert files[4:] == [ESSAY, heic]
+        assert [size_of(files[0]), size_of(files[3])] == [(900, 1200), (300, 400)]
+        await tab.open()
+        assert not [key for key in phone.storage if "/select" in key], "the originals are deleted"
 
 
-def test_a_cancelled_pdf_has_its_pages_again_and_originals_can_be_sent(classroom: Classroom) -> None:
+@async_test
+async def test_a_cancelled_pdf_has_its_pages_again_and_originals_can_be_sent(classroom: Classroom) -> None:
     photos = [ChosenFile(f"{colour}.jpg", camera_photo(colour, LARGE)) for colour in ("green", "red")]
-
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            tab = Tab(app)
-            await tab.open(f"assignment/{classroom.assignment}")
-            await tab.choose(*photos)
-            await press(tab, "Rotate red.jpg")
-            await tab.press("One PDF")
-            assert "photos.pdf, 2 pages" in tab.root.text
-            await go_offline(phone, app)
-            await tab.press("Submit", note="")
-            assert (await tab.press("photos.pdf")).download
-            await tab.press("Cancel and edit")
-            assert "Page 2: red.jpg" in tab.root.text
-            assert "Rotated 90°" in tab.root.text
-            await tab.press("Originals")
-            assert "Rotated" not in tab.root.text
-            await tab.press("Submit", note="")
-            phone.is_online = True
-            assert await phone.submitted() == [photos]
-
-    with_phone(classroom, scenario)
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(f"assignment/{classroom.assignment}")
+        await tab.choose(*photos)
+        await press(tab, "Rotate red.jpg")
+        await tab.press("One PDF")
+        assert "photos.pdf, 2 pages" in tab.root.text
+        await go_offline(phone, app)
+        await tab.press("Submit", note="")
+        assert (await tab.press("photos.pdf")).download
+        await tab.press("Cancel and edit")
+        assert "Page 2: red.jpg" in tab.root.text
+        assert "Rotated 90°" in tab.root.text
+        await tab.press("Originals")
+        assert "Rotated" not in tab.root.text
+        await tab.press("Submit", note="")
+        phone.is_online = True
+        assert await phone.submitted() == [photos]
 
 
-def test_adding_a_photo_reads_no_other_file(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_adding_a_photo_reads_no_other_file(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with paired_phone(classroom) as phone:
+
         async def read(key: str) -> bytes | None:
             keys.append(key)
             return phone.storage.get(key)
@@ -116,19 +113,15 @@ def test_adding_a_photo_reads_no_other_file(classroom: Classroom, monkeypatch: p
             assert "3 files" in await tab.choose(ChosenFile("image.jpg", camera_photo("blue", LARGE)))
         assert {key.rpartition("/")[2] for key in keys if "/selected/" in key} == {"thumbnail"}
 
-    with_phone(classroom, scenario)
 
-
-def test_chosen_files_can_be_saved_after_the_assignment_closes(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        async with phone.tab() as app:
-            tab = Tab(app)
-            await tab.open(f"assignment/{classroom.assignment}")
-            await tab.choose(ESSAY)
-            await extensions.close_assignment(classroom.instructor, assignment=classroom.assignment)
-            await tab.wait_for("Delete from this device")
-            assert (await tab.press(ESSAY.name)).download == (ESSAY.name, ESSAY.data)
-            await tab.press("Delete from this device")
-            assert not [key for key in phone.storage if "/select" in key]
-
-    with_phone(classroom, scenario)
+@async_test
+async def test_chosen_files_can_be_saved_after_the_assignment_closes(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone, phone.tab() as app:
+        tab = Tab(app)
+        await tab.open(f"assignment/{classroom.assignment}")
+        await tab.choose(ESSAY)
+        await extensions.close_assignment(classroom.instructor, assignment=classroom.assignment)
+        await tab.wait_for("Delete from this device")
+        assert (await tab.press(ESSAY.name)).download == (ESSAY.name, ESSAY.data)
+        await tab.press("Delete from this device")
+        assert not [key for key in phone.storage if "/select" in key]

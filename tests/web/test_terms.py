@@ -9,9 +9,10 @@ from lms_desktop.school.report_cards.term_reports import TermDraft
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import paste, release
 from tests.support.grades.terms import define_terms
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import paired_phone
 
 
 def texts(element: Element | None) -> list[str]:
@@ -19,8 +20,9 @@ def texts(element: Element | None) -> list[str]:
     return [child for each in element.walk() for child in each.children if isinstance(child, str)]
 
 
-def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         autumn, *_later = await define_terms(classroom.admin)
         await paste(classroom, "15")
         mia_id = classroom.students[0].person.number
@@ -41,22 +43,22 @@ def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Cla
         assert page.index("Autumn: 75%") < page.index("Total: Whole year (This year)")
         assert "Autumn" not in page, "each term is listed once"
 
-    with_phone(classroom, scenario)
 
-
-def test_an_archived_course_keeps_its_total(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_an_archived_course_keeps_its_total(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         await paste(classroom, "18")
         await release(classroom, classroom.assignment)
         await archive_course(classroom.instructor, course=classroom.course)
         async with phone.tab() as app:
             assert "90%" in texts(await grades.totals(app))
 
-    with_phone(classroom, scenario)
 
-
-def test_a_finished_years_grades_are_behind_a_link_once_the_next_year_begins(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_finished_years_grades_are_behind_a_link_once_the_next_year_begins(
+    classroom: Classroom,
+) -> None:
+    async with paired_phone(classroom) as phone:
         await define_terms(classroom.admin)
         await paste(classroom, "18")
         await release(classroom, classroom.assignment)
@@ -74,5 +76,3 @@ def test_a_finished_years_grades_are_behind_a_link_once_the_next_year_begins(cla
             assert "Whole year: 90%" in texts(await grades.totals(app, year=str(year.id)))
             request = await (await app.session()).send(RewrapRequest((classroom.course,)), label="")
             assert not request.is_pending
-
-    with_phone(classroom, scenario)

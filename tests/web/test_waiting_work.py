@@ -21,14 +21,16 @@ from lms_desktop.trust.receipts import ArrivalProof
 from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
+from tests.support.async_tests import async_test
 from tests.support.courses.course_items import archive_assignment
 from tests.support.polling import eventually
-from tests.web.phone import ESSAY, SCAN, Phone, failure, with_phone
+from tests.web.phone import ESSAY, SCAN, Phone, failure, paired_phone
 from tests.web.stranded_work import list_rejected, strand_work
 
 
-def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         (old, new, _other), folder, student = lab.school.nodes, lab.school.folder, phone.student
         arrival, admin = await strand_work(phone)
         for path in old.data.glob("outbox.db*"):
@@ -44,11 +46,10 @@ def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom
                 assert await phone.submitted() == [[ESSAY, SCAN]]
                 assert await app.uploads.arrivals(lab.assignment) == [arrival]
 
-    with_phone(lab, scenario)
 
-
-def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         new, folder = lab.school.nodes[1], lab.school.folder
         arrival, admin = await strand_work(phone)
         await remove_machine(admin, machine=ArrivalProof.parse(arrival.proof).gateway)
@@ -57,13 +58,12 @@ def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Classroom) 
                 assert await phone.submitted() == [[ESSAY, SCAN]]
                 assert (await app.uploads.arrivals(lab.assignment))[0] == arrival
 
-    with_phone(lab, scenario)
 
-
-def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(
+@async_test
+async def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(
     lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def scenario(phone: Phone) -> None:
+    async with paired_phone(lab) as phone:
         arrival, admin = await strand_work(phone)
         person = next(row for row in await people.list_accounts(admin) if row.username == "mia")
         student = await lab.school.first_sign_in(
@@ -80,11 +80,10 @@ def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(
         async with phone.tab(await phone.link()):
             assert await phone.submitted() == [[ESSAY, SCAN]]
 
-    with_phone(lab, scenario)
 
-
-def test_a_new_version_replaces_one_that_commits_during_its_upload(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_a_new_version_replaces_one_that_commits_during_its_upload(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         student, others = phone.student, lab.school.nodes[1:]
 
         async def list_versions() -> list[SubmissionRow]:
@@ -105,11 +104,10 @@ def test_a_new_version_replaces_one_that_commits_during_its_upload(lab: Classroo
             assert await phone.submitted() == [[SCAN], [ESSAY]]
         assert [version.is_current for version in await list_versions()] == [True, False]
 
-    with_phone(lab, scenario)
 
-
-def test_old_unsent_work_does_not_replace_newer_work_that_waits(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_old_unsent_work_does_not_replace_newer_work_that_waits(lab: Classroom) -> None:
+    async with paired_phone(lab) as phone:
         await phone.queue_offline(ESSAY)
         async with Phone(phone.home, lab).tab(await phone.link()) as tablet:
             for node in lab.school.nodes[1:]:
@@ -119,11 +117,12 @@ def test_old_unsent_work_does_not_replace_newer_work_that_waits(lab: Classroom) 
         async with phone.tab() as app:
             assert "newer version" in (await failure(app)).error
 
-    with_phone(lab, scenario)
 
-
-def test_work_queued_before_an_erasure_is_stored_only_if_it_is_submitted_anew(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_work_queued_before_an_erasure_is_stored_only_if_it_is_submitted_anew(
+    classroom: Classroom,
+) -> None:
+    async with paired_phone(classroom) as phone:
         student = phone.student.person.number
         await phone.queue_offline(ESSAY)
         await erase(classroom.admin, entries=(), reason="Requested", person=student)
@@ -134,11 +133,10 @@ def test_work_queued_before_an_erasure_is_stored_only_if_it_is_submitted_anew(cl
             await app.uploads.retry(upload.id)
             assert await phone.submitted() == [[ESSAY]]
 
-    with_phone(classroom, scenario)
 
-
-def test_work_that_cannot_leave_the_device_is_reported_at_school(classroom: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
+@async_test
+async def test_work_that_cannot_leave_the_device_is_reported_at_school(classroom: Classroom) -> None:
+    async with paired_phone(classroom) as phone:
         staff = classroom.instructor
         await phone.queue_offline(ESSAY)
         await archive_assignment(staff, assignment=classroom.assignment)
@@ -155,5 +153,3 @@ def test_work_that_cannot_leave_the_device_is_reported_at_school(classroom: Clas
             assert await phone.submitted() == [[ESSAY]]
             assert await load_author_notices(phone.student) == []
             assert await load_staff_notices(staff) == []
-
-    with_phone(classroom, scenario)

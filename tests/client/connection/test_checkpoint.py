@@ -1,6 +1,5 @@
 """Checkpoints detect a ledger that is older than, or forked from, one that the user has seen."""
 
-import asyncio
 from pathlib import Path
 from typing import Any, cast
 
@@ -16,48 +15,53 @@ from tests.support.async_tests import async_test
 from tests.support.machines.checkpoints import CLUSTER_ID, FakeNode, checkpoints_for
 
 
-def check_ledger(node: FakeNode, folder: Path) -> LedgerState:
-    return asyncio.run(checkpoints_for(node, folder).check())
+async def check_ledger(node: FakeNode, folder: Path) -> LedgerState:
+    return await checkpoints_for(node, folder).check()
 
 
-def test_highest_checkpoint_persists_across_sign_ins(tmp_path: Path) -> None:
-    assert check_ledger(FakeNode(5), tmp_path) is LedgerState.CURRENT
-    assert check_ledger(FakeNode(3), tmp_path) is LedgerState.BEHIND
+@async_test
+async def test_highest_checkpoint_persists_across_sign_ins(tmp_path: Path) -> None:
+    assert await check_ledger(FakeNode(5), tmp_path) is LedgerState.CURRENT
+    assert await check_ledger(FakeNode(3), tmp_path) is LedgerState.BEHIND
     assert checkpoints_for(FakeNode(3), tmp_path).highest_seen == LedgerPosition(1, 5, FakeNode(5).head(5)), (
         "an older ledger is not recorded"
     )
-    assert check_ledger(FakeNode(9), tmp_path) is LedgerState.CURRENT
+    assert await check_ledger(FakeNode(9), tmp_path) is LedgerState.CURRENT
 
 
-def test_forked_ledger_is_detected(tmp_path: Path) -> None:
-    check_ledger(FakeNode(5), tmp_path)
+@async_test
+async def test_forked_ledger_is_detected(tmp_path: Path) -> None:
+    await check_ledger(FakeNode(5), tmp_path)
     checkpoints = checkpoints_for(FakeNode(7, salt=1), tmp_path)
     with pytest.raises(NodeRequestError, match="does not match your previous session"):
-        asyncio.run(checkpoints.ensure_current())
+        await checkpoints.ensure_current()
 
 
-def test_lagging_machine_gets_a_grace_period(tmp_path: Path) -> None:
-    check_ledger(FakeNode(5), tmp_path)
+@async_test
+async def test_lagging_machine_gets_a_grace_period(tmp_path: Path) -> None:
+    await check_ledger(FakeNode(5), tmp_path)
     now = 0.0
     behind = CheckpointTracker(cast(Any, FakeNode(3)), CLUSTER_ID, tmp_path, clock=lambda: now)
-    asyncio.run(behind.ensure_current())
+    await behind.ensure_current()
     assert "still syncing" in behind.warning()
     now += checkpoint.CATCH_UP_GRACE_S + 1
     with pytest.raises(NodeRequestError, match="still syncing"):
-        asyncio.run(behind.ensure_current())
+        await behind.ensure_current()
 
 
-def test_node_restart_between_requests_is_not_reported_as_a_fork(tmp_path: Path) -> None:
-    check_ledger(FakeNode(5), tmp_path)
+@async_test
+async def test_node_restart_between_requests_is_not_reported_as_a_fork(tmp_path: Path) -> None:
+    await check_ledger(FakeNode(5), tmp_path)
     node = FakeNode(7)
     node.is_ready = False
-    assert check_ledger(node, tmp_path) is LedgerState.BEHIND
+    assert await check_ledger(node, tmp_path) is LedgerState.BEHIND
 
 
-def test_later_epoch_wins_even_if_shorter(tmp_path: Path) -> None:
-    check_ledger(FakeNode(9), tmp_path)
-    assert check_ledger(FakeNode(4, epoch=2), tmp_path) is LedgerState.CURRENT
-    assert check_ledger(FakeNode(12), tmp_path) is LedgerState.BEHIND
+@async_test
+async def test_later_epoch_wins_even_if_shorter(tmp_path: Path) -> None:
+    await check_ledger(FakeNode(9), tmp_path)
+    assert await check_ledger(FakeNode(4, epoch=2), tmp_path) is LedgerState.CURRENT
+    assert await check_ledger(FakeNode(12), tmp_path) is LedgerState.BEHIND
 
 
 @async_test
@@ -79,8 +83,9 @@ async def test_rejected_checkpoint_applies_only_to_its_epoch(tmp_path: Path) -> 
     assert checkpoints.state is LedgerState.CURRENT, "the checkpoint is from the previous epoch"
 
 
-def test_corrupt_checkpoint_file_is_ignored(tmp_path: Path) -> None:
-    check_ledger(FakeNode(5), tmp_path)
+@async_test
+async def test_corrupt_checkpoint_file_is_ignored(tmp_path: Path) -> None:
+    await check_ledger(FakeNode(5), tmp_path)
     for file in (tmp_path / "seen").iterdir():
         file.write_bytes(b"{")
-    assert check_ledger(FakeNode(3), tmp_path) is LedgerState.CURRENT
+    assert await check_ledger(FakeNode(3), tmp_path) is LedgerState.CURRENT

@@ -96,8 +96,10 @@ async def test_largest_request_and_response_are_delivered(tmp_path: Path) -> Non
         assert ConnectionChanged(connected=False) not in events
 
 
-def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
-    async def run(server: subprocess.Popen[bytes]) -> subprocess.Popen[bytes]:
+@async_test
+async def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
+    server = start_server(tmp_path)
+    try:
         async with connect(tmp_path) as (link, events):
             first = (await link.hello(timeout_s=TIMEOUT_S)).machine_name
             call = asyncio.create_task(link.call(Wait(), timeout_s=TIMEOUT_S))
@@ -115,19 +117,14 @@ def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
             ]
             await link.call(Publish())
             await eventually(lambda: Changed(Changes.MATERIALS, 17) in events)
-        return server
-
-    server = start_server(tmp_path)
-    try:
-        server = asyncio.run(run(server))
     finally:
         kill_server(server)
 
 
-def test_calls_made_during_a_kill_are_served_after_restart(tmp_path: Path) -> None:
+@async_test
+async def test_calls_made_during_a_kill_are_served_after_restart(tmp_path: Path) -> None:
     servers = [start_server(tmp_path)]
-
-    async def run() -> None:
+    try:
         async with connect(tmp_path) as (link, _):
             calls: list[asyncio.Task[bytes]] = []
             for _ in range(3):
@@ -139,9 +136,6 @@ def test_calls_made_during_a_kill_are_served_after_restart(tmp_path: Path) -> No
                 kill_server(servers[-1])
                 servers.append(start_server(tmp_path))
             assert await asyncio.gather(*calls) == [b""] * len(calls)
-
-    try:
-        asyncio.run(run())
     finally:
         kill_server(servers[-1])
 

@@ -2,10 +2,9 @@
 
 import asyncio
 import time
-from collections.abc import Awaitable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -19,9 +18,9 @@ from lms_desktop.school.audit.audit import CheckpointRow, get_latest_checkpoint
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.people.people import Role
 from tests.node.processes import ProcessCluster, process_cluster
-from tests.support.polling import until
+from tests.support.async_tests import async_test
+from tests.support.polling import eventually
 
-T = TypeVar("T")
 RENAME = SchoolEdit("Lake College", "Europe/Oslo")
 
 
@@ -44,59 +43,56 @@ def session(cluster: ProcessCluster, tmp_path: Path) -> Iterator[Session]:
     link.close()
 
 
-def run(work: Awaitable[T]) -> T:
-    async def main() -> T:
-        return await work
-
-    return asyncio.run(main())
+async def signed(session: Session) -> list[CheckpointRow]:
+    return await session.query(get_latest_checkpoint)
 
 
-def signed(session: Session) -> list[CheckpointRow]:
-    return run(session.query(get_latest_checkpoint))
-
-
-def test_staff_sign_one_checkpoint_per_day(session: Session) -> None:
-    run(session.checkpoints.check())
-    run(session.sign_checkpoint())
-    until(lambda: signed(session))
-    (row,) = signed(session)
+@async_test
+async def test_staff_sign_one_checkpoint_per_day(session: Session) -> None:
+    await session.checkpoints.check()
+    await session.sign_checkpoint()
+    await eventually(lambda: signed(session))
+    (row,) = await signed(session)
     seen = session.checkpoints.highest_seen
     assert seen is not None
     assert (row.epoch, row.index, row.head, row.author) == (seen.epoch, seen.index, seen.head, 1)
-    run(session.sign_checkpoint())
+    await session.sign_checkpoint()
     assert session.checkpoints.state is LedgerState.CURRENT
-    assert run(session.checkpoints.position_to_sign(int(time.time() * 1000))) is None
+    assert await session.checkpoints.position_to_sign(int(time.time() * 1000)) is None
 
 
-def test_session_that_detects_a_fork_sends_nothing(session: Session) -> None:
-    run(session.checkpoints.check())
+@async_test
+async def test_session_that_detects_a_fork_sends_nothing(session: Session) -> None:
+    await session.checkpoints.check()
     seen = session.checkpoints.highest_seen
     assert seen is not None
     session.checkpoints._highest_seen = replace(seen, head=bytes(32))
-    assert run(session.checkpoints.check()) is LedgerState.DIVERGED
+    assert await session.checkpoints.check() is LedgerState.DIVERGED
     with pytest.raises(NodeRequestError, match="does not match your previous session"):
-        run(session.send(RENAME, label="Name"))
-    assert not run(session.outbox()), "nothing is queued in the outbox"
+        await session.send(RENAME, label="Name")
+    assert not await session.outbox(), "nothing is queued in the outbox"
 
 
-def test_rejected_checkpoint_blocks_the_session_and_raises_an_alarm(
+@async_test
+async def test_rejected_checkpoint_blocks_the_session_and_raises_an_alarm(
     cluster: ProcessCluster, session: Session
 ) -> None:
     (machine,) = cluster.machines
-    run(session.checkpoints.check())
+    await session.checkpoints.check()
     seen = session.checkpoints.highest_seen
     assert seen is not None
     session.checkpoints._highest_seen = replace(seen, head=bytes(32))  # as seen on a forked machine
 
-    def has_warning() -> bool:
-        run(session.sign_checkpoint())
+    async def has_warning() -> bool:
+        await session.sign_checkpoint()
         return bool(session.checkpoints.warning())
 
-    until(has_warning)
+    await eventually(has_warning)
     assert "does not match the school network" in session.checkpoints.warning()
-    assert run(session.checkpoints.check()) is LedgerState.DIVERGED, "regardless of the local ledger"
+    assert await session.checkpoints.check() is LedgerState.DIVERGED, "regardless of the local ledger"
     with pytest.raises(NodeRequestError, match="does not match the school network"):
-        run(session.send(RENAME, label="Name"))
-    assert "was shown data that does not match" in until(lambda: machine.alarm)
-    (finding,) = (finding for finding in run_checks(machine.data) if finding.area == "fork")
+        await session.send(RENAME, label="Name")
+    assert "was shown data that does not match" in await eventually(lambda: machine.alarm)
+    findings = await asyncio.to_thread(run_checks, machine.data)
+    (finding,) = (finding for finding in findings if finding.area == "fork")
     assert "doctor" in finding.fix

@@ -1,6 +1,5 @@
 """Resolving students' effective extensions and exemptions from a real ledger."""
 
-import asyncio
 from typing import Any, cast
 
 import pytest
@@ -22,12 +21,13 @@ def class_() -> Classroom:
     return Classroom()
 
 
-def overrides_for(class_: Classroom, person: int, role: Role = Role.INSTRUCTOR) -> Overrides:
+async def overrides_for(class_: Classroom, person: int, role: Role = Role.INSTRUCTOR) -> Overrides:
     """Return the overrides that a person can decrypt."""
-    return asyncio.run(load_overrides(cast(Any, FakeSession(class_.world, person, role))))
+    return await load_overrides(cast(Any, FakeSession(class_.world, person, role)))
 
 
-def test_override_applies_only_if_it_replaces_the_current_one(class_: Classroom) -> None:
+@async_test
+async def test_override_applies_only_if_it_replaces_the_current_one(class_: Classroom) -> None:
     world, instructor, assignment = class_.world, class_.instructor, class_.assignment
     first = world.accept(instructor, plaintext_override(assignment, class_.ann, until=UNTIL))
     stale = world.accept(instructor, plaintext_override(assignment, class_.ann, until=UNTIL + DAY))
@@ -37,31 +37,32 @@ def test_override_applies_only_if_it_replaces_the_current_one(class_: Classroom)
     for replaces in (first, stale, None):
         world.accept(instructor, plaintext_override(assignment, class_.ann, replaces, until=UNTIL + 2 * DAY))
     world.accept(instructor, plaintext_override(assignment, class_.bo, exempt=True))
-    resolved = overrides_for(class_, instructor)
+    resolved = await overrides_for(class_, instructor)
     assert resolved.effective[assignment, class_.ann].row.override == second
     assert resolved.accommodations == (
         Accommodation(assignment, class_.ann, UNTIL, True),
         Accommodation(assignment, class_.bo, None, True),
     )
     world.accept(instructor, plaintext_override(assignment, class_.ann, second))
-    assert overrides_for(class_, instructor).accommodations == (
+    assert (await overrides_for(class_, instructor)).accommodations == (
         Accommodation(assignment, class_.ann, None, False),  # on selected work, this is what assigns it
         Accommodation(assignment, class_.bo, None, True),
     )
 
 
-def test_student_with_new_keys_starts_from_first_decryptable_override(class_: Classroom) -> None:
+@async_test
+async def test_student_with_new_keys_starts_from_first_decryptable_override(class_: Classroom) -> None:
     world, assignment = class_.world, class_.assignment
     world.accept(class_.instructor, plaintext_override(assignment, class_.bo, exempt=True))
     reissued = world.accept(
         class_.instructor, plaintext_override(assignment, class_.ann, 12_345, until=UNTIL)
     )
     world.accept(class_.instructor, plaintext_override(assignment, class_.ann, 12_345, until=UNTIL + DAY))
-    assert overrides_for(class_, class_.ann, Role.STUDENT).accommodations == (
+    assert (await overrides_for(class_, class_.ann, Role.STUDENT)).accommodations == (
         Accommodation(assignment, class_.ann, UNTIL, False),
     )
-    assert overrides_for(class_, class_.outsider, Role.STUDENT).accommodations == ()
-    permit = asyncio.run(get_own_permit(cast(Any, FakeSession(world, class_.ann, Role.STUDENT)), assignment))
+    assert (await overrides_for(class_, class_.outsider, Role.STUDENT)).accommodations == ()
+    permit = await get_own_permit(cast(Any, FakeSession(world, class_.ann, Role.STUDENT)), assignment)
     assert permit is not None
     assert permit.override == reissued
     submission = world.accept(class_.ann, world.make_submission(assignment))

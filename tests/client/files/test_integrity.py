@@ -1,6 +1,5 @@
 """Files that do not hold the work get a warning and do not satisfy a requirement."""
 
-import asyncio
 import io
 import wave
 import zipfile
@@ -16,6 +15,7 @@ from lms_desktop.client.courses.file_requirements import (
 )
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.preflight import inspect_file
+from tests.support.async_tests import async_test
 
 
 def sample(extension: str) -> bytes:
@@ -36,9 +36,9 @@ def sample(extension: str) -> bytes:
     return output.getvalue()
 
 
-def is_flagged(path: Path, data: bytes) -> bool:
+async def is_flagged(path: Path, data: bytes) -> bool:
     path.write_bytes(data)
-    checked = asyncio.run(inspect_file(path))
+    checked = await inspect_file(path)
     assert bool(find_missing_files(parse_requirements("Any file"), [checked.file])) == bool(checked.warning)
     return bool(checked.warning)
 
@@ -46,24 +46,27 @@ def is_flagged(path: Path, data: bytes) -> bool:
 @pytest.mark.parametrize(
     "extension", ["docx", "sb3", "zip", "png", "jpeg", "gif", "webp", "bmp", "wav", "mp4", "ipynb"]
 )
-def test_truncated_zeroed_and_misnamed_files_are_flagged(tmp_path: Path, extension: str) -> None:
+@async_test
+async def test_truncated_zeroed_and_misnamed_files_are_flagged(tmp_path: Path, extension: str) -> None:
     path, data = tmp_path / f"work.{extension}", sample(extension)
-    assert not is_flagged(path, data)
-    assert is_flagged(path, data[: len(data) // 2])
-    assert is_flagged(path, bytes(len(data)))
-    assert is_flagged(path, b"<html>Please sign in</html>")
+    assert not await is_flagged(path, data)
+    assert await is_flagged(path, data[: len(data) // 2])
+    assert await is_flagged(path, bytes(len(data)))
+    assert await is_flagged(path, b"<html>Please sign in</html>")
 
 
 @pytest.mark.parametrize(
     "name", ["~$a.txt", ".~lock.a.odt#", "._a.py", ".a.py.swp", "a.lnk", "a.gdoc", "a.webloc", "a.crdownload"]
 )
-def test_lock_files_and_shortcuts_are_flagged(tmp_path: Path, name: str) -> None:
-    assert is_flagged(tmp_path / name, b"something")
+@async_test
+async def test_lock_files_and_shortcuts_are_flagged(tmp_path: Path, name: str) -> None:
+    assert await is_flagged(tmp_path / name, b"something")
 
 
-def test_unusual_but_readable_files_are_not_flagged(tmp_path: Path) -> None:
-    assert not is_flagged(tmp_path / "photo.png", sample("jpeg") + b"a motion photo's video")
-    assert not is_flagged(tmp_path / "notes.txt", "text".encode("utf-16"))
+@async_test
+async def test_unusual_but_readable_files_are_not_flagged(tmp_path: Path) -> None:
+    assert not await is_flagged(tmp_path / "photo.png", sample("jpeg") + b"a motion photo's video")
+    assert not await is_flagged(tmp_path / "notes.txt", "text".encode("utf-16"))
 
 
 def test_a_shortcut_counts_where_one_is_required() -> None:

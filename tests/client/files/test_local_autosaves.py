@@ -53,12 +53,13 @@ async def test_names_are_listed_by_prefix(tmp_path: Path) -> None:
     assert sorted(await drafts.names("submit/")) == ["submit/aa", "submit/bb"]
 
 
-def test_unreadable_draft_does_not_hide_others(tmp_path: Path) -> None:
+@async_test
+async def test_unreadable_draft_does_not_hide_others(tmp_path: Path) -> None:
     """Submitting lists the drafts first, so a bad sector in one must not block a submission."""
     drafts = LocalAutosaveStore(tmp_path, SECRET)
-    asyncio.run(drafts.save("submit/aa", SavedText("work")))
+    await drafts.save("submit/aa", SavedText("work"))
     next(tmp_path.iterdir()).with_suffix(".0.draft").mkdir()
-    assert list(asyncio.run(drafts.names("submit/"))) == ["submit/aa"]
+    assert list(await drafts.names("submit/")) == ["submit/aa"]
 
 
 @async_test
@@ -71,25 +72,25 @@ async def test_another_users_key_decrypts_nothing(tmp_path: Path) -> None:
     assert list(await other.names("")) == []
 
 
-def test_the_folder_shows_neither_text_nor_names(tmp_path: Path) -> None:
-    asyncio.run(
-        LocalAutosaveStore(tmp_path, SECRET).save(
-            "grade/1/2", SavedGradeForm(GradeContent(750, "a rare word: quinquereme"), None, None)
-        )
+@async_test
+async def test_the_folder_shows_neither_text_nor_names(tmp_path: Path) -> None:
+    await LocalAutosaveStore(tmp_path, SECRET).save(
+        "grade/1/2", SavedGradeForm(GradeContent(750, "a rare word: quinquereme"), None, None)
     )
     (file,) = tmp_path.iterdir()
     assert b"quinquereme" not in file.read_bytes()
     assert "grade" not in file.name
 
 
-def test_swapped_draft_file_does_not_decrypt(tmp_path: Path) -> None:
+@async_test
+async def test_swapped_draft_file_does_not_decrypt(tmp_path: Path) -> None:
     drafts = LocalAutosaveStore(tmp_path, SECRET)
-    asyncio.run(drafts.save("grade/1/2", SavedGradeForm(GradeContent(750, "for one"), None, None)))
+    await drafts.save("grade/1/2", SavedGradeForm(GradeContent(750, "for one"), None, None))
     (first,) = tmp_path.iterdir()
-    asyncio.run(drafts.save("grade/1/3", SavedGradeForm(GradeContent(100, "for another"), None, None)))
+    await drafts.save("grade/1/3", SavedGradeForm(GradeContent(100, "for another"), None, None))
     (second,) = (path for path in tmp_path.iterdir() if path != first)
     second.write_bytes(first.read_bytes())
-    assert asyncio.run(drafts.load("grade/1/3", SavedGradeForm)) is None
+    assert await drafts.load("grade/1/3", SavedGradeForm) is None
 
 
 @async_test
@@ -103,10 +104,11 @@ async def test_unwritable_folder_raises_an_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("first_use", ["load", "save", "delete", "names", "load as another type"])
-def test_damaged_draft_is_reported_and_kept(tmp_path: Path, first_use: str) -> None:
+@async_test
+async def test_damaged_draft_is_reported_and_kept(tmp_path: Path, first_use: str) -> None:
     errors: list[ClientError] = []
     drafts = LocalAutosaveStore(tmp_path, SECRET, errors.append)
-    asyncio.run(drafts.save("a", SavedText("old")))
+    await drafts.save("a", SavedText("old"))
     (path,) = tmp_path.iterdir()
     if first_use != "load as another type":
         path.write_bytes(path.read_bytes()[:-1])
@@ -116,9 +118,9 @@ def test_damaged_draft_is_reported_and_kept(tmp_path: Path, first_use: str) -> N
         "save": ("save", SavedText("new")),
         "load as another type": ("load", SavedGradeForm),
     }.get(first_use, (first_use,))
-    asyncio.run(getattr(drafts, str(method))("a", *arguments))
+    await getattr(drafts, str(method))("a", *arguments)
     assert ["damaged" in error.message for error in errors] == [True]
-    asyncio.run(drafts.save("a", SavedText("new")))
+    await drafts.save("a", SavedText("new"))
     assert damaged in [path.read_bytes() for path in tmp_path.iterdir()]
 
 

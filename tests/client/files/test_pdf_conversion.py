@@ -32,8 +32,10 @@ NAMES = (
 )
 
 
-def convert(parts: Sequence[Path] | str, folder: Path, name: str = "work") -> pdf_conversion.ConvertedPdf:
-    return asyncio.run(pdf_conversion.convert_to_pdf(parts, name=name, folder=folder / "private"))
+async def convert(
+    parts: Sequence[Path] | str, folder: Path, name: str = "work"
+) -> pdf_conversion.ConvertedPdf:
+    return await pdf_conversion.convert_to_pdf(parts, name=name, folder=folder / "private")
 
 
 def text_of(path: Path) -> str:
@@ -73,37 +75,41 @@ def photo(folder: Path) -> Path:
     return folder / "photo.jpg"
 
 
-def test_typed_text_in_any_script_becomes_a_valid_pdf(tmp_path: Path) -> None:
-    result = convert(SCRIPTS + "\n" + "word " * 3000, tmp_path, "Submission")
+@async_test
+async def test_typed_text_in_any_script_becomes_a_valid_pdf(tmp_path: Path) -> None:
+    result = await convert(SCRIPTS + "\n" + "word " * 3000, tmp_path, "Submission")
     assert result.path.name == "Submission.pdf"
     assert result.missing == ""
     assert result.pages > 2
     text = text_of(result.path)
     assert "Hello World" in text
     assert "Ωμέγα" in text
-    assert asyncio.run(inspect_file(result.path)).pages == result.pages
+    assert (await inspect_file(result.path)).pages == result.pages
     if os.name == "posix":
         assert result.path.parent.parent.stat().st_mode & 0o077 == 0, "only the owner has access"
     assert [path.name for path in result.path.parent.iterdir()] == [result.path.name]
 
 
-def test_missing_glyphs_are_reported(tmp_path: Path) -> None:
-    result = convert("plain \U0001364b\U0001364c", tmp_path)  # Egyptian hieroglyphs, Unicode 15
+@async_test
+async def test_missing_glyphs_are_reported(tmp_path: Path) -> None:
+    result = await convert("plain \U0001364b\U0001364c", tmp_path)  # Egyptian hieroglyphs, Unicode 15
     assert set(result.missing) == {"\U0001364b", "\U0001364c"}
 
 
-def test_code_has_line_numbers_and_visible_bidi_controls(tmp_path: Path) -> None:
+@async_test
+async def test_code_has_line_numbers_and_visible_bidi_controls(tmp_path: Path) -> None:
     path = tmp_path / "search.py"
     path.write_text("def find():\n\treturn 1 \u202e\n" + f"x = '{'y' * 400}'\n", encoding="utf-8")
-    text = text_of(convert([path], tmp_path).path)
+    text = text_of((await convert([path], tmp_path)).path)
     assert "<U+202E>" in text
     assert "1 def find():" in text
     assert "search.py" in text
     assert "4 " not in text, "a line that wraps is still one line"
 
 
-def test_image_follows_exif_orientation(tmp_path: Path) -> None:
-    result = convert([photo(tmp_path)], tmp_path)
+@async_test
+async def test_image_follows_exif_orientation(tmp_path: Path) -> None:
+    result = await convert([photo(tmp_path)], tmp_path)
     assert size_of(result.path) == (595, 842), "the page is portrait, like the image"
     page = pypdfium2.PdfDocument(result.path)[0].render(scale=1).to_numpy()
     blue = [y for y in range(842) if page[y, 297, 0] > 200 and page[y, 297, 2] < 80]
@@ -112,12 +118,13 @@ def test_image_follows_exif_orientation(tmp_path: Path) -> None:
     assert max(blue) < min(red)
 
 
-def test_multi_page_tiff_keeps_all_pages(tmp_path: Path) -> None:
+@async_test
+async def test_multi_page_tiff_keeps_all_pages(tmp_path: Path) -> None:
     from PIL import Image  # a dependency of reportlab
 
     pages = [Image.new("RGB", size, "red") for size in ((300, 200), (200, 300), (300, 200))]
     pages[0].save(tmp_path / "scan.tif", save_all=True, append_images=pages[1:], compression="tiff_lzw")
-    result = convert([tmp_path / "scan.tif"], tmp_path)
+    result = await convert([tmp_path / "scan.tif"], tmp_path)
     assert [size_of(result.path, page) for page in range(result.pages)] == [
         (842, 595),
         (595, 842),
@@ -125,32 +132,36 @@ def test_multi_page_tiff_keeps_all_pages(tmp_path: Path) -> None:
     ]
 
 
-def test_files_are_merged_in_order(tmp_path: Path) -> None:
+@async_test
+async def test_files_are_merged_in_order(tmp_path: Path) -> None:
     note = tmp_path / "note.txt"
     note.write_bytes("naïve café".encode("cp1252"))
     wide = png(tmp_path / "wide.png", 300, 100)
-    result = convert([wide, pdfs.sample(tmp_path), note], tmp_path)
+    result = await convert([wide, pdfs.sample(tmp_path), note], tmp_path)
     reader = PdfReader(result.path)
     assert result.pages == len(reader.pages) == 3
     assert size_of(result.path, 0) == (842, 595)
     assert text_of(result.path).endswith("naïve café")
 
 
-def test_edit_protected_pdf_can_be_merged(tmp_path: Path) -> None:
-    result = convert([pdfs.edit_protected(tmp_path), pdfs.filled_worksheet(tmp_path)], tmp_path)
+@async_test
+async def test_edit_protected_pdf_can_be_merged(tmp_path: Path) -> None:
+    result = await convert([pdfs.edit_protected(tmp_path), pdfs.filled_worksheet(tmp_path)], tmp_path)
     assert text_of(result.path).startswith(text_of(pdfs.sample(tmp_path))[:100])
 
 
-def test_pdf_attachments_are_preserved(tmp_path: Path) -> None:
-    result = convert([pdfs.with_attachment(tmp_path), pdfs.filled_worksheet(tmp_path)], tmp_path)
+@async_test
+async def test_pdf_attachments_are_preserved(tmp_path: Path) -> None:
+    result = await convert([pdfs.with_attachment(tmp_path), pdfs.filled_worksheet(tmp_path)], tmp_path)
     assert PdfReader(result.path).attachments["part-a.pdf"] == [pdfs.sample(tmp_path).read_bytes()]
 
 
 @pytest.mark.parametrize("name", NAMES, ids=range(len(NAMES)))
-def test_files_of_any_name_become_pages(tmp_path: Path, name: str) -> None:
+@async_test
+async def test_files_of_any_name_become_pages(tmp_path: Path, name: str) -> None:
     path = tmp_path / name
     path.write_text("print(1)\n", encoding="utf-8")
-    result = convert([path], tmp_path, name * 3)
+    result = await convert([path], tmp_path, name * 3)
     assert result.pages == 1
     assert result.path.parent.parent == tmp_path / "private"
     assert "print(1)" in text_of(result.path)
@@ -193,12 +204,13 @@ def _garbage(folder: Path) -> Path:
         pytest.param(lambda folder: folder, "not a regular file", id="folder"),
     ],
 )
-def test_unconvertible_file_is_named_and_leaves_no_output(
+@async_test
+async def test_unconvertible_file_is_named_and_leaves_no_output(
     tmp_path: Path, build_file: Callable[[Path], Path], message: str
 ) -> None:
     path = build_file(tmp_path)
     with pytest.raises(InvalidFileError, match=message) as caught:
-        convert([png(tmp_path / "sound.png", 40, 40), path], tmp_path)
+        await convert([png(tmp_path / "sound.png", 40, 40), path], tmp_path)
     assert caught.value.location == path.name
     assert caught.value.hint
     private = tmp_path / "private"
@@ -214,9 +226,10 @@ def test_image_with_too_many_pixels_is_rejected_before_decoding(
         pdf_converter._read_frame(QImageReader(str(png(tmp_path / "p.png", 40, 40))))
 
 
-def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
+@async_test
+async def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
     with pytest.raises(InvalidInputError, match="10,000 files"):
-        convert([tmp_path / f"{number}.png" for number in range(10_000)], tmp_path)
+        await convert([tmp_path / f"{number}.png" for number in range(10_000)], tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -254,7 +267,8 @@ def test_file_modified_during_read_is_reported(tmp_path: Path, monkeypatch: pyte
             pdf_converter._read(path)
 
 
-def test_text_that_starts_like_a_bitmap_is_converted_as_text(tmp_path: Path) -> None:
+@async_test
+async def test_text_that_starts_like_a_bitmap_is_converted_as_text(tmp_path: Path) -> None:
     notes = tmp_path / "notes.txt"
     notes.write_text("BMI is mass over height squared")
-    assert "BMI is mass" in text_of(convert([notes], tmp_path).path)
+    assert "BMI is mass" in text_of((await convert([notes], tmp_path)).path)

@@ -135,13 +135,13 @@ def test_other_pdfs_contain_no_receipt(data: bytes) -> None:
     assert printouts.extract_receipt(data) is None
 
 
-def _invitation_for(name: str) -> bytes:
-    return asyncio.run(printouts.render_invitations([replace(INVITATION, name=name)]))
+async def _invitation_for(name: str) -> bytes:
+    return await printouts.render_invitations([replace(INVITATION, name=name)])
 
 
-def _ink_of_name(name: str) -> np.ndarray:
+async def _ink_of_name(name: str) -> np.ndarray:
     """Return the dark pixels of an invitation's second line."""
-    with closing(pypdfium2.PdfDocument(_invitation_for(name))) as document:
+    with closing(pypdfium2.PdfDocument(await _invitation_for(name))) as document:
         return np.asarray(document[0].render(scale=4).to_pil().convert("L"))[4 * 70 : 4 * 90] < 160
 
 
@@ -153,17 +153,20 @@ def _left_edges(pdf: bytes, *characters: str) -> list[float]:
         return [page.get_charbox(shown.index(character))[0] for character in characters]
 
 
-def test_two_hindi_names_print_differently() -> None:
-    assert (_ink_of_name("कमल") != _ink_of_name("नयन")).any()
+@async_test
+async def test_two_hindi_names_print_differently() -> None:
+    assert (await _ink_of_name("कमल") != await _ink_of_name("नयन")).any()
 
 
-def test_arabic_letters_are_joined() -> None:
-    columns = np.flatnonzero(_ink_of_name("محمد").any(axis=0))
+@async_test
+async def test_arabic_letters_are_joined() -> None:
+    columns = np.flatnonzero((await _ink_of_name("محمد")).any(axis=0))
     assert np.diff(columns).max() == 1
 
 
-def test_a_name_in_two_directions_keeps_its_order() -> None:
-    first, middle, last = _left_edges(_invitation_for("عمر (Q) حسن"), "ع", "Q", "ح")
+@async_test
+async def test_a_name_in_two_directions_keeps_its_order() -> None:
+    first, middle, last = _left_edges(await _invitation_for("عمر (Q) حسن"), "ع", "Q", "ح")
     assert first > middle > last
 
 
@@ -178,10 +181,11 @@ async def test_an_arabic_page_starts_on_the_right_and_keeps_numbers_in_order() -
     assert points < maximum < label
 
 
-def test_a_name_without_a_font_is_reported_and_still_gets_its_code(tmp_path: Path) -> None:
+@async_test
+async def test_a_name_without_a_font_is_reported_and_still_gets_its_code(tmp_path: Path) -> None:
     name = "Li \U0010fffd"
-    assert asyncio.run(printouts.find_unprintable(["عائشہ", name, "प्रिया"])) == [name]
-    (page,) = _pages(tmp_path, _invitation_for(name))
+    assert await printouts.find_unprintable(["عائشہ", name, "प्रिया"]) == [name]
+    (page,) = _pages(tmp_path, await _invitation_for(name))
     assert CODE in page
     assert "no font on this computer" in page
 
@@ -204,7 +208,8 @@ def test_the_first_translated_language_applies(course: str, school: str, expecte
         assert (current_language(), format_decimal(7.5)) == expected
 
 
-def test_other_tasks_keep_the_interface_language_during_a_printout() -> None:
+@async_test
+async def test_other_tasks_keep_the_interface_language_during_a_printout() -> None:
     async def printing() -> str:
         with printout_language(get_locale("ar_EG")):
             return await asyncio.to_thread(current_language)
@@ -212,7 +217,4 @@ def test_other_tasks_keep_the_interface_language_during_a_printout() -> None:
     async def browsing() -> str:
         return current_language()
 
-    async def both() -> list[str]:
-        return list(await asyncio.gather(printing(), browsing()))
-
-    assert asyncio.run(both()) == ["ar", "en"]
+    assert list(await asyncio.gather(printing(), browsing())) == ["ar", "en"]

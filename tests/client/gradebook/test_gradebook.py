@@ -1,6 +1,5 @@
 """A course's gradebook, from a real ledger."""
 
-import asyncio
 from dataclasses import replace
 from typing import Any, cast
 
@@ -71,17 +70,12 @@ STRICT = GradingScheme(late=LatePolicy(per_day=100), missing_as_zero=True)
 """Each day costs one of the five points that `FakeSession` gives."""
 
 
-def anns_line(room: Classroom, *, include_drafts: bool = False) -> GradebookLine:
-    async def load() -> GradebookLine:
-        session: Any = FakeSession(room.world, room.instructor)
-        loader = await GradebookLoader.open(
-            session, room.course, student=room.ann, include_drafts=include_drafts
-        )
-        loader.book = replace(loader.book, scheme=STRICT)
-        (line,) = await loader.load_lines(loader.book.lines)
-        return line
-
-    return asyncio.run(load())
+async def anns_line(room: Classroom, *, include_drafts: bool = False) -> GradebookLine:
+    session: Any = FakeSession(room.world, room.instructor)
+    loader = await GradebookLoader.open(session, room.course, student=room.ann, include_drafts=include_drafts)
+    loader.book = replace(loader.book, scheme=STRICT)
+    (line,) = await loader.load_lines(loader.book.lines)
+    return line
 
 
 def submit_at(room: Classroom, time: int, replaces: int | None = None) -> int:
@@ -100,26 +94,29 @@ def release_grade(room: Classroom, submission: int) -> int:
 @pytest.mark.parametrize(
     ("delay", "days"), [(-2 * DAY, 0), (MINUTE - 1, 0), (MINUTE, 1), (DAY + MINUTE - 1, 1), (DAY + MINUTE, 2)]
 )
-def test_each_late_day_starts_when_the_due_minute_ends(delay: int, days: int, extension: int) -> None:
+@async_test
+async def test_each_late_day_starts_when_the_due_minute_ends(delay: int, days: int, extension: int) -> None:
     room = Classroom()
     if extension:
         room.world.accept(
             room.instructor, plaintext_override(room.assignment, room.ann, until=DUE + extension)
         )
     release_grade(room, submit_at(room, DUE + extension + delay))
-    line = anns_line(room)
+    line = await anns_line(room)
     assert (line.cells[0].released.days_late, line.cells[0].late) == (days, days > 0)
     assert line.percent == 500 - 100 * days
 
 
-def test_penalty_follows_the_submission_that_was_graded() -> None:
+@async_test
+async def test_penalty_follows_the_submission_that_was_graded() -> None:
     room = Classroom()
     on_time = submit_at(room, DUE)
     grade = release_grade(room, on_time)
     late = submit_at(room, DUE + DAY, on_time)
-    assert anns_line(room).cells[0].needs_grading
+    assert (await anns_line(room)).cells[0].needs_grading
     room.world.draft_grade(room.instructor, room.assignment, room.ann, replaces=grade, submission=late)
-    assert (anns_line(room).percent, anns_line(room, include_drafts=True).percent) == (500, 400)
+    assert (await anns_line(room)).percent == 500
+    assert (await anns_line(room, include_drafts=True)).percent == 400
 
 
 @pytest.mark.parametrize(
@@ -132,33 +129,36 @@ def test_penalty_follows_the_submission_that_was_graded() -> None:
         ({"until": DUE + DAY}, DAY + MINUTE, True),
     ],
 )
-def test_work_is_missing_once_the_students_own_deadline_has_passed(
+@async_test
+async def test_work_is_missing_once_the_students_own_deadline_has_passed(
     override: dict[str, Any], delay: int, missing: bool
 ) -> None:
     room = Classroom()
     if override:
         room.world.accept(room.instructor, plaintext_override(room.assignment, room.ann, **override))
     room.world.now = DUE + delay
-    line = anns_line(room)
+    line = await anns_line(room)
     assert (line.cells[0].status.is_missing, line.percent) == (missing, 0 if missing else None)
 
 
-def test_late_work_that_awaits_a_grade_is_not_a_zero() -> None:
+@async_test
+async def test_late_work_that_awaits_a_grade_is_not_a_zero() -> None:
     room = Classroom()
     submit_at(room, DUE + DAY)
-    assert anns_line(room).percent is None
+    assert (await anns_line(room)).percent is None
 
 
-def test_exemption_takes_a_released_grade_out_of_the_total() -> None:
+@async_test
+async def test_exemption_takes_a_released_grade_out_of_the_total() -> None:
     room = Classroom()
     release_grade(room, submit_at(room, DUE + DAY))
     room.world.accept(room.instructor, plaintext_override(room.assignment, room.ann, exempt=True))
-    line = anns_line(room)
+    line = await anns_line(room)
     assert (line.percent, line.cells[0].late) == (None, False)
 
 
-def load_book(room: Classroom, viewer: int) -> Gradebook:
-    return asyncio.run(load_gradebook(cast(Any, FakeSession(room.world, viewer)), course=room.course))
+async def load_book(room: Classroom, viewer: int) -> Gradebook:
+    return await load_gradebook(cast(Any, FakeSession(room.world, viewer)), course=room.course)
 
 
 ZERO, FULL = (GradeMark(score=Score(points, UNSCALED)) for points in (0, 10_000))
@@ -176,25 +176,27 @@ ZERO, FULL = (GradeMark(score=Score(points, UNSCALED)) for points in (0, 10_000)
         (FULL, False, GradeMark(unreadable=True), None),
     ],
 )
-def test_total_with_overrides_archived_items_and_unreadable_grades(
+@async_test
+async def test_total_with_overrides_archived_items_and_unreadable_grades(
     second: GradeMark, archived: bool, override: GradeMark, percent: int | None
 ) -> None:
     room = Classroom()
-    book = load_book(room, room.instructor)
+    book = await load_book(room, room.instructor)
     essay, final = book.columns
     book = replace(book, scheme=STRICT, columns=(essay, replace(essay, archived=archived), final))
     cells = tuple(GradebookCell(mark, mark) for mark in (FULL, second, override))
     assert calculate_line(book, book.lines[0]._replace(cells=cells), DUE + DAY).percent == percent
 
 
-def test_assistant_cannot_edit_overrides_and_nobody_edits_an_archived_course() -> None:
-    def editable(viewer: int) -> list[bool]:
-        book = load_book(room, viewer)
+@async_test
+async def test_assistant_cannot_edit_overrides_and_nobody_edits_an_archived_course() -> None:
+    async def editable(viewer: int) -> list[bool]:
+        book = await load_book(room, viewer)
         return [book.can_edit(column) for column in book.columns]
 
     room = Classroom()
     assistant = room.world.add_person("tom", Role.INSTRUCTOR)
     room.world.add_group(room.instructor, room.course, [assistant], room.ann)
-    assert (editable(room.instructor), editable(assistant)) == ([True, True], [True, False])
+    assert (await editable(room.instructor), await editable(assistant)) == ([True, True], [True, False])
     room.world.accept(room.instructor, CourseArchive(room.course, True))
-    assert editable(room.instructor) == [False, False]
+    assert await editable(room.instructor) == [False, False]

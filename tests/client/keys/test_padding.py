@@ -1,6 +1,5 @@
 """The length of a ciphertext reveals a size bucket and nothing about the numbers in the record."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -25,6 +24,7 @@ from lms_desktop.trust.tutor_messages import (
     TutorAnswer,
     TutorQuestion,
 )
+from tests.support.async_tests import async_test
 
 STAFF = Recipient(1, EncryptionKey(bytes(32)).public)
 POINTS = (None, 0, 100, 200, 300, 70_000, limits.MAX_POINTS)
@@ -79,10 +79,11 @@ def test_the_longest_text_fits_a_record() -> None:
     assert length(GradeContent(0, "x" * 60_000)) <= limits.MAX_CIPHERTEXT_BYTES
 
 
-def test_local_drafts_are_padded(tmp_path: Path) -> None:
+@async_test
+async def test_local_drafts_are_padded(tmp_path: Path) -> None:
     drafts = LocalAutosaveStore(tmp_path, bytes(32))
     for points in POINTS:
-        asyncio.run(drafts.save(f"grade {points}", GradeContent(points)))
+        await drafts.save(f"grade {points}", GradeContent(points))
     assert len({file.stat().st_size for file in tmp_path.iterdir()}) == 1
 
 

@@ -1,6 +1,5 @@
 """Search ignores case and accents, ranks the best match first and limits its results."""
 
-import asyncio
 from typing import Any, cast
 
 from lms_desktop.client.overview.search import (
@@ -15,6 +14,7 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.text.folding import fold_text
 from tests.client.fake_session import FakeSession
 from tests.school.world import Classroom
+from tests.support.async_tests import async_test
 
 
 def entry(title: str, text: str = "", kind: SearchKind = SearchKind.ASSIGNMENT) -> SearchEntry:
@@ -59,18 +59,19 @@ def test_results_and_query_length_are_limited() -> None:
     assert find_matches(many, "w " * 10_000) != ()
 
 
-def test_instructor_finds_all_students_and_assistant_only_their_group() -> None:
+@async_test
+async def test_instructor_finds_all_students_and_assistant_only_their_group() -> None:
     class_ = Classroom()
     world, course = class_.world, class_.course
     assistant = world.add_person("tom", Role.INSTRUCTOR, "Tom Assist")
     world.add_group(class_.instructor, course, [assistant], class_.ann)
     world.add_group(class_.instructor, course, [], class_.bo)
 
-    def people(person: int, role: Role = Role.INSTRUCTOR) -> list[tuple[str, bool]]:
-        index = asyncio.run(build_index(cast(Any, FakeSession(world, person, role))))
+    async def people(person: int, role: Role = Role.INSTRUCTOR) -> list[tuple[str, bool]]:
+        index = await build_index(cast(Any, FakeSession(world, person, role)))
         return [
             (item.entry.title, item.entry.is_staff) for item in index if item.entry.kind is SearchKind.STUDENT
         ]
 
-    assert people(class_.instructor) == [("Ann Lee", True), ("Bo Chan", True)]
-    assert people(assistant) == [("Ann Lee", True)]
+    assert await people(class_.instructor) == [("Ann Lee", True), ("Bo Chan", True)]
+    assert await people(assistant) == [("Ann Lee", True)]

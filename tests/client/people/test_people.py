@@ -1,27 +1,28 @@
 """The list of people, from a real ledger."""
 
-import asyncio
 from typing import Any, cast
 
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from tests.client.fake_session import FakeSession
 from tests.school.world import ADMIN, Classroom
+from tests.support.async_tests import async_test
 
 
-def test_listing_people_needs_a_constant_number_of_queries() -> None:
+@async_test
+async def test_listing_people_needs_a_constant_number_of_queries() -> None:
     class_ = Classroom()
     session = FakeSession(class_.world, ADMIN, Role.ADMINISTRATOR)
 
-    def courses() -> dict[str, tuple[str, ...]]:
+    async def courses() -> dict[str, tuple[str, ...]]:
         session.queries.clear()
-        return {row.username: row.courses for row in asyncio.run(people.list_accounts(cast(Any, session)))}
+        return {row.username: row.courses for row in await people.list_accounts(cast(Any, session))}
 
-    assert courses()["ann"] == ("History",)
+    assert (await courses())["ann"] == ("History",)
     before = list(session.queries)
     for title in ("Art", "Maps"):
         class_.world.add_course(class_.instructor, class_.ann, title=title)
-    assert courses()["ann"] == ("Art", "History", "Maps")
-    assert courses()["tess"] == ("Art", "History", "Maps")
-    assert courses()["ada"] == ()
+    assert (await courses())["ann"] == ("Art", "History", "Maps")
+    assert (await courses())["tess"] == ("Art", "History", "Maps")
+    assert (await courses())["ada"] == ()
     assert session.queries == before

@@ -1,6 +1,5 @@
 """The layout of a report card's PDF."""
 
-import asyncio
 import io
 import zlib
 from datetime import date
@@ -26,6 +25,7 @@ from lms_desktop.school.report_cards.term_reports import (
     TermReport,
 )
 from tests.client.report_cards.sample_cards import BRAZIL, FRANCE, INDIA, KENYA, card, in_class
+from tests.support.async_tests import async_test
 
 FIGURES = TermFigures(ReportedTotal(8250, "B"), ReportedTotal(7800, "C"), 2, AttendanceCounts(20, 2, 1, 1))
 SENTENCE = (
@@ -68,8 +68,8 @@ CARD = CardText(
 LETTER_MARGIN_PT = (842 - 792) / 2 + 18  # what Letter paper cuts off, and a printer's unprintable edge
 
 
-def render(text: CardText, logo: bytes = b"") -> bytes:
-    return asyncio.run(render_card(text, 123456789012, TEACHERS[2], 1_797_500_000_000, "UTC", logo=logo))
+async def render(text: CardText, logo: bytes = b"") -> bytes:
+    return await render_card(text, 123456789012, TEACHERS[2], 1_797_500_000_000, "UTC", logo=logo)
 
 
 def pages_of(pdf: bytes) -> list[str]:
@@ -77,13 +77,15 @@ def pages_of(pdf: bytes) -> list[str]:
 
 
 @pytest.mark.parametrize(("style", "total"), [(FRANCE, "74/100"), (KENYA, "7/8")])
-def test_the_total_is_out_of_the_subjects_that_count(style: CardStyle, total: str) -> None:
+@async_test
+async def test_the_total_is_out_of_the_subjects_that_count(style: CardStyle, total: str) -> None:
     text = card(style, {"Art": ["Incomplete"], "Maths": [80], "Music": [50]}, [2, 4, 1])
-    assert f"total: {total}." in pages_of(render(text))[0]
+    assert f"total: {total}." in pages_of(await render(text))[0]
 
 
-def test_long_card_keeps_each_subject_on_one_page_and_fits_letter_paper() -> None:
-    pdf = render(CARD)
+@async_test
+async def test_long_card_keeps_each_subject_on_one_page_and_fits_letter_paper() -> None:
+    pdf = await render(CARD)
     pages = pages_of(pdf)
     assert len(pages) > 1
     for n in range(12):
@@ -97,33 +99,38 @@ def test_long_card_keeps_each_subject_on_one_page_and_fits_letter_paper() -> Non
         assert LETTER_MARGIN_PT < top < bottom < image.height - LETTER_MARGIN_PT
 
 
-def test_comment_that_is_taller_than_a_page_loses_no_line() -> None:
+@async_test
+async def test_comment_that_is_taller_than_a_page_loses_no_line() -> None:
     lines = [f"L{number}x" for number in range(150)]
-    text = "".join(pages_of(render(replace(CARD, subjects=(), comment="\n".join(lines))))).replace(" ", "")
+    pdf = await render(replace(CARD, subjects=(), comment="\n".join(lines)))
+    text = "".join(pages_of(pdf)).replace(" ", "")
     assert [line for line in lines if line not in text] == []
 
 
-def test_character_without_a_font_is_reported() -> None:
+@async_test
+async def test_character_without_a_font_is_reported() -> None:
     with pytest.raises(InvalidInputError, match="no font"):
-        render(replace(CARD, comment="\U0010fffd"))
+        await render(replace(CARD, comment="\U0010fffd"))
 
 
-def test_double_sided_cards_never_share_a_sheet() -> None:
-    pdf = render(replace(CARD, subjects=()))
+@async_test
+async def test_double_sided_cards_never_share_a_sheet() -> None:
+    pdf = await render(replace(CARD, subjects=()))
     merged = [merge_reports([io.BytesIO(pdf), io.BytesIO(pdf)], is_duplex=duplex) for duplex in (False, True)]
     assert [len(PdfReader(io.BytesIO(data)).pages) for data in merged] == [2, 4]
 
 
-def assert_prints(text: CardText, *parts: str) -> None:
-    (page,) = pages_of(render(text))
+async def assert_prints(text: CardText, *parts: str) -> None:
+    (page,) = pages_of(await render(text))
     assert [part for part in parts if part not in page] == [], page
 
 
-def test_kenyan_card_has_levels_their_mean_and_a_position() -> None:
+@async_test
+async def test_kenyan_card_has_levels_their_mean_and_a_position() -> None:
     hers = card(KENYA, {"English": [74.5], "Kiswahili": [61], "Mathematics": [49.4], "Agriculture": ["EE"]})
     text, *_others = in_class(KENYA, hers, hers, card(KENYA, {"English": [99]}))
     # (4 + 3 + 2 + 4) / 4
-    assert_prints(
+    await assert_prints(
         text,
         "Mean 3.25 (ME)",
         "total: 13/16.",
@@ -134,10 +141,11 @@ def test_kenyan_card_has_levels_their_mean_and_a_position() -> None:
     )
 
 
-def test_indian_card_has_marks_and_grades_for_both_terms() -> None:
+@async_test
+async def test_indian_card_has_marks_and_grades_for_both_terms() -> None:
     text = card(INDIA, {"English": [80.5, 90.5], "Hindi": [70.5, 60.5], "Science": [32.5, "Incomplete"]})
     # (81 + 71 + 33) / 3 and (91 + 61) / 2. The unrounded totals would give 61.17 and 75.5.
-    assert_prints(
+    await assert_prints(
         text,
         "81 (A2) 91 (A1)",
         "33 (D) Incomplete",
@@ -147,20 +155,22 @@ def test_indian_card_has_marks_and_grades_for_both_terms() -> None:
     )
 
 
-def test_brazilian_card_has_four_periods_out_of_ten() -> None:
+@async_test
+async def test_brazilian_card_has_four_periods_out_of_ten() -> None:
     text = card(BRAZIL, {"Português": [72, 77.5, 81, 66], "Matemática": [58, 62.4, None, 93]})
-    assert_prints(
+    await assert_prints(
         text, "7 8 8 6.5", "6 6 – 9.5", "Mean 6.5 7 8 8", "Secretaria da Educação", "frequência de 75%"
     )
 
 
-def test_french_card_has_coefficients_and_class_means() -> None:
+@async_test
+async def test_french_card_has_coefficients_and_class_means() -> None:
     cards = [
         card(FRANCE, {"Français": [72.3 - 5 * n], "Maths": [55.55 + 5 * n], "EPS": [90 - 10 * n]}, [4, 3, 1])
         for n in range(5)
     ]
     # (4 × 14.5 + 3 × 11.1 + 18) / 8 = 13.6625, and for the class (4 × 12.5 + 3 × 13.1 + 14) / 8 = 12.9125
-    assert_prints(
+    await assert_prints(
         in_class(FRANCE, *cards)[0],
         "4 14.5 12.5",
         "3 11.1 13.1",
@@ -173,45 +183,52 @@ def test_french_card_has_coefficients_and_class_means() -> None:
 @pytest.mark.parametrize(
     ("style", "terms"), [(CardStyle(), 3), (KENYA, 3), (INDIA, 2), (BRAZIL, 4), (FRANCE, 3)]
 )
-def test_twelve_subjects_and_a_logo_fit_one_page(style: CardStyle, terms: int, tmp_path: Path) -> None:
+@async_test
+async def test_twelve_subjects_and_a_logo_fit_one_page(style: CardStyle, terms: int, tmp_path: Path) -> None:
     Image.new("RGB", (600, 400), "navy").save(tmp_path / "logo.png")
     cards = [
         card(style, {f"Pre-Technical Studies {n}": [61.37 + n + shift] * terms for n in range(12)})
         for shift in range(5)
     ]
-    pdf = render(in_class(style, *cards)[0], asyncio.run(read_logo(tmp_path / "logo.png")))
+    pdf = await render(in_class(style, *cards)[0], await read_logo(tmp_path / "logo.png"))
     (page,) = PdfReader(io.BytesIO(pdf)).pages
     assert len(page.images) == 1
 
 
-def test_twenty_subjects_and_long_names_lose_nothing_and_repeat_the_heading() -> None:
+@async_test
+async def test_twenty_subjects_and_long_names_lose_nothing_and_repeat_the_heading() -> None:
     titles = [f"{'Environmental' * 3} studies {n:02}" for n in range(20)]
     text = replace(card(FRANCE, dict.fromkeys(titles, (50, 60))), student="Wolfeschlegelsteinhausen" * 4)
-    pages = [page.replace(" ", "") for page in pages_of(render(text))]
+    pages = [page.replace(" ", "") for page in pages_of(await render(text))]
     assert ["SubjectCoeff.T1T2" in page for page in pages] == [True, True]
     assert [name for name in (*titles, text.student) if name.replace(" ", "") not in "".join(pages)] == []
 
 
-def test_a_card_never_prints_the_total_that_the_teacher_replaced() -> None:
-    (page,) = pages_of(render(replace(CARD, subjects=(make_subject("Art", "Grace", FIGURES, "Incomplete"),))))
+@async_test
+async def test_a_card_never_prints_the_total_that_the_teacher_replaced() -> None:
+    (page,) = pages_of(
+        await render(replace(CARD, subjects=(make_subject("Art", "Grace", FIGURES, "Incomplete"),)))
+    )
     assert "Incomplete" in page
     assert "%" not in page
 
 
-def test_twelve_arabic_subjects_fit_one_page() -> None:
+@async_test
+async def test_twelve_arabic_subjects_fit_one_page() -> None:
     style = replace(INDIA, heading="مدرسة\nالنهر\nعمان\nالأردن", note="النجاح\nمن خمسين")
     text = card(style, {f"الرياضيات {n}": [61] * 4 for n in range(12)})
     subjects = tuple(replace(subject, teacher="ليلى حسن", comment="يعمل بجد.") for subject in text.subjects)
-    assert len(pages_of(render(replace(text, subjects=subjects, comment="جيد\n" * 3)))) == 1
+    assert len(pages_of(await render(replace(text, subjects=subjects, comment="جيد\n" * 3)))) == 1
 
 
-def test_a_short_card_has_larger_type_and_omits_what_does_not_apply() -> None:
+@async_test
+async def test_a_short_card_has_larger_type_and_omits_what_does_not_apply() -> None:
     def title_height(pdf: bytes) -> float:
         _left, bottom, _right, top = pypdfium2.PdfDocument(pdf)[0].get_textpage().get_charbox(0)
         return float(top - bottom)
 
-    short = render(card(CardStyle(), {"Science": [90]}))
-    full = render(card(CardStyle(), {f"Science {n}": [90] for n in range(8)}))
+    short = await render(card(CardStyle(), {"Science": [90]}))
+    full = await render(card(CardStyle(), {f"Science {n}": [90] for n in range(8)}))
     assert title_height(short) > 1.2 * title_height(full)
     (page,) = pages_of(short)
     assert [word for word in ("brackets", "total") if word in page] == []

@@ -1,6 +1,5 @@
 """Caching receipts and claiming lost submissions: one failure never blocks the rest."""
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -87,8 +86,8 @@ class FakeSession:
     def new_monitor(self) -> LostSubmissionMonitor:
         return LostSubmissionMonitor(cast(Any, self))
 
-    def cached_count(self) -> int:
-        return len(list(asyncio.run(self.local_autosaves.names("receipt/"))))
+    async def cached_count(self) -> int:
+        return len(list(await self.local_autosaves.names("receipt/")))
 
 
 @pytest.fixture
@@ -115,37 +114,40 @@ def receipts() -> dict[int, bytes]:
     return by_index
 
 
-def test_unavailable_receipt_blocks_neither_older_receipts_nor_claims(
+@async_test
+async def test_unavailable_receipt_blocks_neither_older_receipts_nor_claims(
     session: FakeSession, receipts: dict[int, bytes]
 ) -> None:
     monitor = session.new_monitor()
     session.receipts = {7: receipts[7]}
-    assert asyncio.run(monitor.run()) == ()
+    assert await monitor.run() == ()
     no_receipt, slow = NodeRequestError("no_receipt", "Not yet"), NodeUnreachableError("No answer")
     session.receipts = {8: no_receipt, 6: slow, 5: receipts[5]}
     session.epoch_starts = [1, 7]  # entry 7 is lost
-    (message,) = asyncio.run(monitor.run())
+    (message,) = await monitor.run()
     assert "reported automatically" in message
     assert session.claimed == [7]
-    assert session.cached_count() == 2, "the older receipt is cached"
+    assert await session.cached_count() == 2, "the older receipt is cached"
     session.receipts |= {8: receipts[8], 6: receipts[6]}
-    assert asyncio.run(monitor.run()) == ()
-    assert session.cached_count() == 4, "unavailable receipts are retried"
+    assert await monitor.run() == ()
+    assert await session.cached_count() == 4, "unavailable receipts are retried"
 
 
-def test_fetching_stops_when_the_node_is_disconnected(
+@async_test
+async def test_fetching_stops_when_the_node_is_disconnected(
     session: FakeSession, receipts: dict[int, bytes]
 ) -> None:
     session.link.connected = False
     session.receipts = {6: NodeUnreachableError("No answer"), 5: receipts[5]}
-    assert asyncio.run(session.new_monitor().run()) == ()
-    assert session.cached_count() == 0
+    assert await session.new_monitor().run() == ()
+    assert await session.cached_count() == 0
 
 
-def test_failed_claim_does_not_block_others(session: FakeSession, receipts: dict[int, bytes]) -> None:
+@async_test
+async def test_failed_claim_does_not_block_others(session: FakeSession, receipts: dict[int, bytes]) -> None:
     monitor = session.new_monitor()
     session.receipts = {8: receipts[8], 7: receipts[7]}
-    asyncio.run(monitor.run())
+    await monitor.run()
     session.receipts, session.epoch_starts = {5: receipts[5]}, [1, 7]
 
     def full(raw: bytes) -> None:
@@ -153,9 +155,9 @@ def test_failed_claim_does_not_block_others(session: FakeSession, receipts: dict
             raise NodeRequestError("outbox_full", "No room")
 
     session.on_claim = full
-    assert len(asyncio.run(monitor.run())) == 1
+    assert len(await monitor.run()) == 1
     assert session.claimed == [8, 7]
-    assert session.cached_count() == 3
+    assert await session.cached_count() == 3
 
 
 @pytest.mark.parametrize(("code", "expected"), [(Outcome.NOT_LOST, [7, 7]), (Outcome.INVALID_RECEIPT, [7])])
@@ -191,7 +193,8 @@ async def test_lost_claim_is_filed_again(session: FakeSession, receipts: dict[in
 
 
 @pytest.mark.parametrize("keys", ["the same", "new ones"])
-def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
+@async_test
+async def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     session: FakeSession, receipts: dict[int, bytes], keys: str
 ) -> None:
     """The node has only the voter's part, in which the file proof is encrypted for the student."""
@@ -199,14 +202,14 @@ def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     if keys == "new ones":
         session.decryptor = Decryptor(cast(Any, session.link), bytes(32), ALICE, KEYS, 2)
     monitor = session.new_monitor()
-    assert asyncio.run(monitor.run()) == ()
-    assert session.cached_count() == 0, "nothing is lost in the first epoch"
+    assert await monitor.run() == ()
+    assert await session.cached_count() == 0, "nothing is lost in the first epoch"
     session.epoch_starts = [1, 7]
-    assert len(asyncio.run(monitor.run())) == 2
+    assert len(await monitor.run()) == 2
     assert session.claimed == [8, 7]
     drafts = [
-        asyncio.run(session.local_autosaves.load(name, SavedReceipt))
-        for name in asyncio.run(session.local_autosaves.names(""))
+        await session.local_autosaves.load(name, SavedReceipt)
+        for name in await session.local_autosaves.names("")
     ]
     cached = [FileReceipt.parse(draft.raw) for draft in drafts if draft is not None]
     proof = (NONCE, FILES) if keys == "the same" else (bytes(32), ())

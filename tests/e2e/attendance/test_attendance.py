@@ -1,6 +1,5 @@
 """Attendance on real nodes."""
 
-import asyncio
 from contextlib import closing
 from datetime import timedelta
 from fractions import Fraction
@@ -37,7 +36,7 @@ from lms_desktop.school.attendance.attendance import LessonChange, Mark
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.laptop import Laptop, add_laptop
+from tests.e2e.laptop import Laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import enrol_class, mark_lesson
@@ -97,62 +96,57 @@ async def test_the_ledger_does_not_show_who_is_absent(classroom: Classroom) -> N
     assert (await load_instructor_overview(classroom.admin)).attendance_courses == []
 
 
-def test_marks_from_an_offline_laptop_survive_a_restart_and_merge_with_a_colleagues(
+@async_test
+async def test_marks_from_an_offline_laptop_survive_a_restart_and_merge_with_a_colleagues(
     classroom: Classroom,
+    laptop: Laptop,
 ) -> None:
     mia, yusuf = numbers(classroom)
+    key = await today_key(classroom)
+    await add_co_teacher(classroom)
+    await laptop.leave()
+    await mark_lesson(classroom.admin, classroom.course, key, {mia: Mark.LATE})
+    away = await laptop.restart_offline()
+    for marks in ({mia: Mark.PRESENT, yusuf: Mark.ABSENT}, {mia: Mark.ABSENT}):
+        assert (await mark_lesson(away, classroom.course, key, marks)).is_pending
+    away = await laptop.restart_offline()
+    await mark_lesson(away, classroom.course, key, {yusuf: Mark.EXCUSED})
+    waiting = await lesson_of(away, classroom)
+    assert (waiting.is_pending, waiting.marks) == (True, {mia: Mark.ABSENT, yusuf: Mark.EXCUSED})
 
-    async def scenario(laptop: Laptop) -> None:
-        key = await today_key(classroom)
-        await add_co_teacher(classroom)
-        await laptop.leave()
-        await mark_lesson(classroom.admin, classroom.course, key, {mia: Mark.LATE})
-        away = await laptop.restart_offline()
-        for marks in ({mia: Mark.PRESENT, yusuf: Mark.ABSENT}, {mia: Mark.ABSENT}):
-            assert (await mark_lesson(away, classroom.course, key, marks)).is_pending
-        away = await laptop.restart_offline()
-        await mark_lesson(away, classroom.course, key, {yusuf: Mark.EXCUSED})
-        waiting = await lesson_of(away, classroom)
-        assert (waiting.is_pending, waiting.marks) == (True, {mia: Mark.ABSENT, yusuf: Mark.EXCUSED})
-
-        await laptop.sync()
-        lesson = await lesson_of(classroom.admin, classroom)
-        assert lesson.marks == {yusuf: Mark.EXCUSED}
-        assert lesson.disputes[mia] == (
-            DisputedMark(classroom.admin.person.name, Mark.LATE),
-            DisputedMark(away.person.name, Mark.ABSENT),
-        )
-        totals = (await load_attendance(away, course=classroom.course))[mia]
-        assert (totals.unresolved, totals.marked, totals.rate) == (1, 0, None)
-        await mark_lesson(classroom.admin, classroom.course, key, {mia: Mark.LATE})
-        assert (await lesson_of(classroom.instructor, classroom)).disputes == {}
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+    await laptop.sync()
+    lesson = await lesson_of(classroom.admin, classroom)
+    assert lesson.marks == {yusuf: Mark.EXCUSED}
+    assert lesson.disputes[mia] == (
+        DisputedMark(classroom.admin.person.name, Mark.LATE),
+        DisputedMark(away.person.name, Mark.ABSENT),
+    )
+    totals = (await load_attendance(away, course=classroom.course))[mia]
+    assert (totals.unresolved, totals.marked, totals.rate) == (1, 0, None)
+    await mark_lesson(classroom.admin, classroom.course, key, {mia: Mark.LATE})
+    assert (await lesson_of(classroom.instructor, classroom)).disputes == {}
 
 
-def test_a_laptop_suggests_nobody_and_keeps_marks_that_are_rejected(classroom: Classroom) -> None:
+@async_test
+async def test_a_laptop_suggests_nobody_and_keeps_marks_that_are_rejected(
+    classroom: Classroom, laptop: Laptop
+) -> None:
     mia, _yusuf = numbers(classroom)
-
-    async def scenario(laptop: Laptop) -> None:
-        key = await today_key(classroom)
-        await laptop.catch_up()
-        at_home = await sign_in(classroom.school, classroom.students[0].person.username, laptop.node)
-        await report_signed_in(at_home, is_signed_in=True)
-        assert await list_signed_in(at_home) == set()
-        await laptop.leave()
-        await archive_course(classroom.admin, course=classroom.course)
-        away = await laptop.restart_offline()
-        await mark_lesson(away, classroom.course, key, {mia: Mark.ABSENT})
-        await mark_lesson(away, classroom.course, key, {mia: Mark.LATE})
-        assert await load_unsaved_sheets(away, await load_register(away, course=classroom.course)) == {}
-        await laptop.sync()
-        register = await load_register(away, course=classroom.course)
-        assert register.lessons == []
-        assert (await load_unsaved_sheets(away, register))[key].changes == {mia: Mark.LATE}
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+    key = await today_key(classroom)
+    await laptop.catch_up()
+    at_home = await sign_in(classroom.school, classroom.students[0].person.username, laptop.node)
+    await report_signed_in(at_home, is_signed_in=True)
+    assert await list_signed_in(at_home) == set()
+    await laptop.leave()
+    await archive_course(classroom.admin, course=classroom.course)
+    away = await laptop.restart_offline()
+    await mark_lesson(away, classroom.course, key, {mia: Mark.ABSENT})
+    await mark_lesson(away, classroom.course, key, {mia: Mark.LATE})
+    assert await load_unsaved_sheets(away, await load_register(away, course=classroom.course)) == {}
+    await laptop.sync()
+    register = await load_register(away, course=classroom.course)
+    assert register.lessons == []
+    assert (await load_unsaved_sheets(away, register))[key].changes == {mia: Mark.LATE}
 
 
 @async_test

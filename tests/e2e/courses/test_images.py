@@ -79,11 +79,14 @@ async def test_large_photograph_is_scaled_down_upright_and_without_metadata(clas
             await store_image(staff, classroom.course, drawing)
 
 
-def test_unpublished_image_is_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_unpublished_image_is_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def restore_and_read(backup: Path, url: str) -> bytes:
+    try:
+        url = await store_image(classroom.instructor, classroom.course, png())
+        await back_up(classroom.admin, share)
+        backup = next(share.glob("*/*.list"))
         await machine.restart()
         await restore_school(
             machine.link,
@@ -98,11 +101,6 @@ def test_unpublished_image_is_restored_from_a_backup(classroom: Classroom, tmp_p
             passphrase=classroom.passphrase("omar"),
             user_data=machine.user_data,
         )
-        return await read_image(omar, url)
-
-    try:
-        url = asyncio.run(store_image(classroom.instructor, classroom.course, png()))
-        asyncio.run(back_up(classroom.admin, share))
-        assert asyncio.run(restore_and_read(next(share.glob("*/*.list")), url)) == png()
+        assert await read_image(omar, url) == png()
     finally:
         machine.close()

@@ -54,7 +54,7 @@ from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom
-from tests.e2e.laptop import add_laptop
+from tests.e2e.laptop import Laptop
 from tests.support.async_tests import async_test
 from tests.support.courses.course_imports import titles
 from tests.support.grades.rubrics import LENIENT, RUBRIC
@@ -304,27 +304,27 @@ async def test_practice_is_a_draft_if_it_could_ask_what_an_exam_draws(course: Ta
     assert (await course.find(other_question)).record
 
 
-def test_an_offline_import_queues_nothing_that_could_overwrite_later_edits(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        await TargetCourse(classroom.instructor, classroom.course).run_import(REPORT)
-        await laptop.catch_up()
-        teacher = await laptop.restart_offline()
-        with pytest.raises(ImportInterruptedError):
-            await TargetCourse(teacher, classroom.course).run_import(replace(REPORT, rubric=RUBRIC))
-        assert not await teacher.pending()
+@async_test
+async def test_an_offline_import_queues_nothing_that_could_overwrite_later_edits(
+    classroom: Classroom,
+    laptop: Laptop,
+) -> None:
+    await TargetCourse(classroom.instructor, classroom.course).run_import(REPORT)
+    await laptop.catch_up()
+    teacher = await laptop.restart_offline()
+    with pytest.raises(ImportInterruptedError):
+        await TargetCourse(teacher, classroom.course).run_import(replace(REPORT, rubric=RUBRIC))
+    assert not await teacher.pending()
 
-        # The quorum is lost just after the import starts, while the teacher's own rubric is still queued.
-        course = TargetCourse(teacher, classroom.course)
-        report = await course.stable_id(REPORT)
-        await save_rubric(teacher, course=course.id, assignment=report, rubric=LENIENT)
-        offline = await teacher.status()
-        statuses = chain([replace(offline, quorum=True)], repeat(offline))
-        with patch.object(teacher, "status", side_effect=statuses), pytest.raises(ImportInterruptedError):
-            await course.run_import(replace(REPORT, rubric=RUBRIC))
-        assert len(await teacher.pending()) == 1
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
+    # The quorum is lost just after the import starts, while the teacher's own rubric is still queued.
+    course = TargetCourse(teacher, classroom.course)
+    report = await course.stable_id(REPORT)
+    await save_rubric(teacher, course=course.id, assignment=report, rubric=LENIENT)
+    offline = await teacher.status()
+    statuses = chain([replace(offline, quorum=True)], repeat(offline))
+    with patch.object(teacher, "status", side_effect=statuses), pytest.raises(ImportInterruptedError):
+        await course.run_import(replace(REPORT, rubric=RUBRIC))
+    assert len(await teacher.pending()) == 1
 
 
 @async_test

@@ -1,6 +1,5 @@
 """A plan keeps its order and its secrets through publishing, scheduling, course copy and recovery."""
 
-import asyncio
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -137,13 +136,15 @@ async def test_invalid_draft_is_refused_and_the_plan_still_loads(classroom: Clas
     assert await entries(staff, course) == before
 
 
-def test_order_and_sections_survive_a_key_reset_an_erasure_and_a_restore(
+@async_test
+async def test_order_and_sections_survive_a_key_reset_an_erasure_and_a_restore(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     async def outline(session: Session) -> list[tuple[int, int]]:
         return [(item.plan_id, item.section) for item in (await load_plan(session, classroom.course)).items]
 
-    async def scenario(events: Events) -> None:
+    with ExitStack() as cleanup:
+        events = Events(classroom, tmp_path, cleanup)
         staff, course, admin = classroom.instructor, classroom.course, classroom.admin
         ((essay, _title),) = await entries(staff, course)
         contents: list[drafts.Content] = [Section("Week"), Material("Notes", text="x"), Section(SECRET)]
@@ -161,6 +162,3 @@ def test_order_and_sections_survive_a_key_reset_an_erasure_and_a_restore(
         titles = dict(await entries(student, course))
         assert titles[1] == "Week"
         assert SECRET not in titles.values()
-
-    with ExitStack() as cleanup:
-        asyncio.run(scenario(Events(classroom, tmp_path, cleanup)))

@@ -1,6 +1,5 @@
 """Solutions, drafts and tutor settings stay in force through editing, republishing and course copies."""
 
-import asyncio
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -171,16 +170,14 @@ async def test_unpublished_solutions_are_closed_to_the_tutor_again(
     assert material.content.solutions == Solutions(classroom.assignment, opened=False)
 
 
-def test_undoing_a_publication_keeps_the_uploaded_files(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario() -> None:
-        staff, paths = classroom.instructor, [tmp_path / "answers.txt"]
-        sent = await add_material(staff, course=classroom.course, content=Material("Oops"), paths=paths)
-        await drafts.undo_publish(staff, course=classroom.course, sent=sent, kind=Material)
-        (material,) = (await publish_drafts(classroom, classroom.course)).materials
-        assert (
-            await read_single_file(await course.open_material(staff, material=material.material))
-            == SECRET.encode()
-        )
-
+@async_test
+async def test_undoing_a_publication_keeps_the_uploaded_files(classroom: Classroom, tmp_path: Path) -> None:
     (tmp_path / "answers.txt").write_text(SECRET, "utf-8")
-    asyncio.run(scenario())
+    staff, paths = classroom.instructor, [tmp_path / "answers.txt"]
+    sent = await add_material(staff, course=classroom.course, content=Material("Oops"), paths=paths)
+    await drafts.undo_publish(staff, course=classroom.course, sent=sent, kind=Material)
+    (material,) = (await publish_drafts(classroom, classroom.course)).materials
+    assert (
+        await read_single_file(await course.open_material(staff, material=material.material))
+        == SECRET.encode()
+    )

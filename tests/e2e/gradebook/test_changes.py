@@ -1,6 +1,5 @@
 """Rescales, previews, histories and copies on a real node."""
 
-import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -119,7 +118,8 @@ async def test_rescaled_quiz_scores_earlier_and_later_attempts_alike(classroom: 
     assert await percents(classroom) == [10_000, 10_000]
 
 
-def test_students_history_matches_each_preview_and_gives_the_reason(
+@async_test
+async def test_students_history_matches_each_preview_and_gives_the_reason(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     staff, mia, number = classroom.instructor, classroom.students[0], classroom.course
@@ -134,45 +134,40 @@ def test_students_history_matches_each_preview_and_gives_the_reason(
         assert history[1:] == earlier, "the past does not change"
         earlier[:] = history
 
-    async def scenario() -> None:
-        work = await new_assignment(classroom, due_in_ms=-HOUR_MS)
-        await submit_file(mia, work, pdfs.sample(tmp_path))
-        oral, until = await add_column(classroom), await mia.now_ms() + DAY_MS
-        await paste(classroom, "18\t\t6")
-        scheme = GradingScheme(late=LatePolicy(1000))
-        assert await changes.preview_changes(staff, number, changes.set_scheme(scheme)) == []
-        await check(changes.release_drafts(work, [me]), release(classroom, work), "Graded by", "90%")
-        await check(changes.set_scheme(scheme), set_scheme(classroom, scheme), "Late deduction", "80%")
-        action: Any = extensions.grant_extension(
-            staff, assignment=work, students=[me], due_ms=until, reason="Ill"
-        )
-        await check(changes.set_extension(work, [me], until), action, "Extension granted · Ill", "90%")
-        action = editing.release_manual_grades(staff, course=number, item=oral)
-        await check(changes.release_drafts(oral, [me]), action, "Graded by", "80%")
-        old = (await course.get_assignment(staff, work)).content
-        new = course.with_scale(old, replace(old, points=1000), rescale=True)
-        await check(
-            changes.set_assignment(work, new),
-            edit(classroom, work, points=1000),
-            "Rescaled from 20 to 10",
-            "75%",
-        )
-        action = settings.save_manual_column(
-            staff, course=number, column=ManualColumn("Oral", 500), item=oral
-        )
-        await check(changes.set_maximum(oral, 500, new.scale), action, "Rescaled from 10 to 5", "80%")
-        for archived, reason, total in ((True, "Archived", "60%"), (False, "Unarchived", "80%")):
-            action = archive_assignment(staff, assignment=work, archived=archived)
-            await check(changes.set_archived(work, archived), action, reason, total)
-        action = settings.delete_manual_column(staff, course=number, item=oral)
-        await check(changes.set_archived(oral, True), action, "Column deleted", "90%")
-        action = extensions.set_exemption(staff, assignment=work, students=[me], exempt=True, reason="")
-        await check(changes.set_exempt(work, [me], True), action, "Exempt", "–")
-        assert await load_change_history(staff, course=number, student=me) == earlier
-        assert await load_change_history(classroom.students[1], course=number, student=me) == []
-
     earlier: list[Any] = []
-    asyncio.run(scenario())
+    work = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+    await submit_file(mia, work, pdfs.sample(tmp_path))
+    oral, until = await add_column(classroom), await mia.now_ms() + DAY_MS
+    await paste(classroom, "18\t\t6")
+    scheme = GradingScheme(late=LatePolicy(1000))
+    assert await changes.preview_changes(staff, number, changes.set_scheme(scheme)) == []
+    await check(changes.release_drafts(work, [me]), release(classroom, work), "Graded by", "90%")
+    await check(changes.set_scheme(scheme), set_scheme(classroom, scheme), "Late deduction", "80%")
+    action: Any = extensions.grant_extension(
+        staff, assignment=work, students=[me], due_ms=until, reason="Ill"
+    )
+    await check(changes.set_extension(work, [me], until), action, "Extension granted · Ill", "90%")
+    action = editing.release_manual_grades(staff, course=number, item=oral)
+    await check(changes.release_drafts(oral, [me]), action, "Graded by", "80%")
+    old = (await course.get_assignment(staff, work)).content
+    new = course.with_scale(old, replace(old, points=1000), rescale=True)
+    await check(
+        changes.set_assignment(work, new),
+        edit(classroom, work, points=1000),
+        "Rescaled from 20 to 10",
+        "75%",
+    )
+    action = settings.save_manual_column(staff, course=number, column=ManualColumn("Oral", 500), item=oral)
+    await check(changes.set_maximum(oral, 500, new.scale), action, "Rescaled from 10 to 5", "80%")
+    for archived, reason, total in ((True, "Archived", "60%"), (False, "Unarchived", "80%")):
+        action = archive_assignment(staff, assignment=work, archived=archived)
+        await check(changes.set_archived(work, archived), action, reason, total)
+    action = settings.delete_manual_column(staff, course=number, item=oral)
+    await check(changes.set_archived(oral, True), action, "Column deleted", "90%")
+    action = extensions.set_exemption(staff, assignment=work, students=[me], exempt=True, reason="")
+    await check(changes.set_exempt(work, [me], True), action, "Exempt", "–")
+    assert await load_change_history(staff, course=number, student=me) == earlier
+    assert await load_change_history(classroom.students[1], course=number, student=me) == []
 
 
 @async_test

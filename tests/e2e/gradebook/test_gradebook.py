@@ -164,22 +164,20 @@ async def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Class
     assert (await load(classroom, session)).scheme.weighted
 
 
-def test_exports(classroom: Classroom, tmp_path: Path, request: pytest.FixtureRequest) -> None:
-    async def export_all() -> None:
-        await add_column(classroom, "=Oral")
-        await paste(classroom, "7,5\t10\nEX")
-        await release(classroom, classroom.assignment)
-        set_language("fr")
-        for layout in GradebookFormat:
-            await export_gradebook(await load(classroom), tmp_path / f"book.{layout}", layout)
-
+@async_test
+async def test_exports(classroom: Classroom, tmp_path: Path, request: pytest.FixtureRequest) -> None:
     def rows(layout: str, delimiter: str = ",") -> list[list[str]]:
         return list(
             csv.reader((tmp_path / f"book.{layout}").read_text("utf-8-sig").splitlines(), delimiter=delimiter)
         )
 
     request.addfinalizer(lambda: set_language("en"))
-    asyncio.run(export_all())
+    await add_column(classroom, "=Oral")
+    await paste(classroom, "7,5\t10\nEX")
+    await release(classroom, classroom.assignment)
+    set_language("fr")
+    for layout in GradebookFormat:
+        await export_gradebook(await load(classroom), tmp_path / f"book.{layout}", layout)
     assert rows("canvas")[0][:5] == ["Student", "ID", "SIS User ID", "SIS Login ID", "Section"]
     assert rows("canvas")[1:] == [
         ["    Points Possible", "", "", "", "", "20", "10"],

@@ -50,13 +50,14 @@ from lms_desktop.views.grading.submission_details import describe_work
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.workspaces.live_class import LiveRow
 from tests.e2e.lab import Classroom, submit_claiming, submit_file
+from tests.support.async_tests import async_test
 from tests.support.files.archives import export_archive
 from tests.support.grades.gradebook import set_scheme
 from tests.support.grades.terms import define_terms
 from tests.support.paper.script_grading import grade, grading_row, release_all
 from tests.support.paper.scripts import give_script
 from tests.support.quizzes.quiz_items import sample_quiz
-from tests.web.phone import Phone, with_phone
+from tests.web.phone import Phone, paired_phone
 from tests.web.tab import Tab
 
 
@@ -386,8 +387,9 @@ def first_row(path: Path) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_every_screen_and_export_agrees(classroom: Classroom, tmp_path: Path, kind: str) -> None:
-    async def play(phone: Phone) -> None:
+@async_test
+async def test_every_screen_and_export_agrees(classroom: Classroom, tmp_path: Path, kind: str) -> None:
+    async with paired_phone(classroom) as phone:
         await set_scheme(classroom, GradingScheme(missing_as_zero=True))
         scenario = Scenario(classroom, kind, tmp_path)
         for case in CASES:
@@ -408,5 +410,3 @@ def test_every_screen_and_export_agrees(classroom: Classroom, tmp_path: Path, ki
             if shown != expected
         ]
         assert not wrong, "\n".join(wrong)
-
-    with_phone(classroom, play)

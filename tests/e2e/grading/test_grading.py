@@ -166,48 +166,44 @@ async def test_bulk_download_writes_an_index_and_resumes(graders: GradingFixture
     assert damaged.read_bytes() == annotated, "annotations must be preserved"
 
 
-def test_bulk_download_never_follows_links_or_reuses_unrelated_folders(
+@async_test
+async def test_bulk_download_never_follows_links_or_reuses_unrelated_folders(
     graders: GradingFixture, tmp_path: Path
 ) -> None:
-    async def run() -> None:
-        name = (
-            await bulk_download.download_submissions(
-                graders.staff, assignment=graders.assignment, folder=tmp_path
-            )
-        ).folder
-        other, outside = tmp_path / "other", tmp_path / "outside"
-        other.mkdir()
-        outside.mkdir()
-        try:
-            (other / name.name).symlink_to(outside, target_is_directory=True)
-        except OSError:
-            (other / name.name).mkdir()  # An unrelated folder with the same name.
-        result = await bulk_download.download_submissions(
-            graders.staff, assignment=graders.assignment, folder=other
+    name = (
+        await bulk_download.download_submissions(
+            graders.staff, assignment=graders.assignment, folder=tmp_path
         )
-        assert result.folder == other / f"{name.name} (2)"
-        assert not list(outside.iterdir())
-        victim = tmp_path / "victim"
-        victim.write_bytes(b"mine")
-        work, *_rest = result.folder.glob("*/*.pdf")
-        work.unlink()
-        try:
-            work.symlink_to(victim)
-            work.with_name(work.name + ".part").symlink_to(victim)
-        except OSError:
-            return
+    ).folder
+    other, outside = tmp_path / "other", tmp_path / "outside"
+    other.mkdir()
+    outside.mkdir()
+    try:
+        (other / name.name).symlink_to(outside, target_is_directory=True)
+    except OSError:
+        (other / name.name).mkdir()  # An unrelated folder with the same name.
+    result = await bulk_download.download_submissions(
+        graders.staff, assignment=graders.assignment, folder=other
+    )
+    assert result.folder == other / f"{name.name} (2)"
+    assert not list(outside.iterdir())
+    victim = tmp_path / "victim"
+    victim.write_bytes(b"mine")
+    work, *_rest = result.folder.glob("*/*.pdf")
+    work.unlink()
+    try:
+        work.symlink_to(victim)
+        work.with_name(work.name + ".part").symlink_to(victim)
+    except OSError:
+        return
+    await bulk_download.download_submissions(graders.staff, assignment=graders.assignment, folder=other)
+    assert victim.read_bytes() == b"mine"
+    assert not work.is_symlink()
+    shutil.rmtree(work.parent)
+    work.parent.symlink_to(outside, target_is_directory=True)
+    with pytest.raises(FileWriteError, match="Links and shortcuts"):
         await bulk_download.download_submissions(graders.staff, assignment=graders.assignment, folder=other)
-        assert victim.read_bytes() == b"mine"
-        assert not work.is_symlink()
-        shutil.rmtree(work.parent)
-        work.parent.symlink_to(outside, target_is_directory=True)
-        with pytest.raises(FileWriteError, match="Links and shortcuts"):
-            await bulk_download.download_submissions(
-                graders.staff, assignment=graders.assignment, folder=other
-            )
-        assert not list(outside.iterdir())
-
-    asyncio.run(run())
+    assert not list(outside.iterdir())
 
 
 @async_test

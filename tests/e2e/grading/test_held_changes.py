@@ -1,6 +1,5 @@
 """Grades and attendance that arrive under an old key wait for an instructor's decision."""
 
-import asyncio
 from datetime import date
 
 import pytest
@@ -30,7 +29,7 @@ from lms_desktop.school.quizzes.quiz_records import QuizMark
 from lms_desktop.school.records import RecordContent
 from lms_desktop.school.report_cards.term_reports import TermDraft
 from tests.e2e.lab import Classroom
-from tests.e2e.laptop import Laptop, add_laptop
+from tests.e2e.laptop import Laptop
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.paper.script_grading import grade, grading_row
@@ -40,50 +39,46 @@ from tests.support.people.held_changes import add_departed_colleague, hold_grade
 LESSON = LessonKey(date(2026, 9, 1))
 
 
-def test_a_laptops_work_is_held_after_a_reset(classroom: Classroom) -> None:
+@async_test
+async def test_a_laptops_work_is_held_after_a_reset(classroom: Classroom, laptop: Laptop) -> None:
     course = classroom.course
     colleague = classroom.admin
     mia = classroom.students[0].person
+    staff = [classroom.instructor.person.number, colleague.person.number]
+    await set_staff(classroom.instructor, course=course, people=staff)
+    await laptop.leave()
+    offline = await laptop.restart_offline()
+    for points, mark in ((500, Mark.ABSENT), (700, Mark.LATE)):
+        await grade(offline, classroom.assignment, mia.number, points)
+        await mark_lesson(offline, course, LESSON, {mia.number: mark})
+    await close_assignment(offline, assignment=classroom.assignment)
+    await laptop.leave()
+    invitation = await reset(colleague, "omar")
+    await laptop.sync()
 
-    async def scenario(laptop: Laptop) -> None:
-        staff = [classroom.instructor.person.number, colleague.person.number]
-        await set_staff(classroom.instructor, course=course, people=staff)
-        await laptop.leave()
-        offline = await laptop.restart_offline()
-        for points, mark in ((500, Mark.ABSENT), (700, Mark.LATE)):
-            await grade(offline, classroom.assignment, mia.number, points)
-            await mark_lesson(offline, course, LESSON, {mia.number: mark})
-        await close_assignment(offline, assignment=classroom.assignment)
-        await laptop.leave()
-        invitation = await reset(colleague, "omar")
-        await laptop.sync()
+    omar = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    notices = await load_author_notices(omar)
+    assert sum(notice.heading.startswith("Waiting for review") for notice in notices) == 2
+    assert all(change.manual_reason for change in await load_held_changes(omar))
+    assert not (await load_register(colleague, course=course)).lessons
+    day = date.today().toordinal()
+    await save_terms(colleague, [SchoolTerm(901, "Year", "Autumn", day - 9, day + 40)])
+    (term,) = await load_terms(colleague)
+    warning = (await load_figures(colleague, course=course, term=term)).notes[0]
+    assert mia.name in warning
+    assert "Attendance" in warning
 
-        omar = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
-        notices = await load_author_notices(omar)
-        assert sum(notice.heading.startswith("Waiting for review") for notice in notices) == 2
-        assert all(change.manual_reason for change in await load_held_changes(omar))
-        assert not (await load_register(colleague, course=course)).lessons
-        day = date.today().toordinal()
-        await save_terms(colleague, [SchoolTerm(901, "Year", "Autumn", day - 9, day + 40)])
-        (term,) = await load_terms(colleague)
-        warning = (await load_figures(colleague, course=course, term=term)).notes[0]
-        assert mia.name in warning
-        assert "Attendance" in warning
-
-        await set_staff(colleague, course=course, people=staff)
-        *changes, closing = await load_held_changes(omar)
-        assert [change.comparison.differences[0].held for change in changes] == ["Absent", "Late", "5", "7"]
-        assert list(await accept_held_changes(omar, [*changes, closing])) == [closing.command_id.reference]
-        assert (await load_register(omar, course=course)).lesson(LESSON).marks == {mia.number: Mark.LATE}
-        saved = (await grading_row(omar, classroom.assignment, mia.number)).saved_grade
-        assert saved is not None
-        assert saved.points == 700
-        await discard_held_changes(omar, [closing])
-        assert await load_held_changes(colleague) == []
-        assert await load_author_notices(omar) == []
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+    await set_staff(colleague, course=course, people=staff)
+    *changes, closing = await load_held_changes(omar)
+    assert [change.comparison.differences[0].held for change in changes] == ["Absent", "Late", "5", "7"]
+    assert list(await accept_held_changes(omar, [*changes, closing])) == [closing.command_id.reference]
+    assert (await load_register(omar, course=course)).lesson(LESSON).marks == {mia.number: Mark.LATE}
+    saved = (await grading_row(omar, classroom.assignment, mia.number)).saved_grade
+    assert saved is not None
+    assert saved.points == 700
+    await discard_held_changes(omar, [closing])
+    assert await load_held_changes(colleague) == []
+    assert await load_author_notices(omar) == []
 
 
 @async_test

@@ -1,6 +1,5 @@
 """A release publishes exactly the grades that its preview showed."""
 
-import asyncio
 from pathlib import Path
 from unittest.mock import patch
 
@@ -19,7 +18,7 @@ from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.crashes import crash_after_first_write
 from tests.e2e.lab import Classroom, new_assignment, submit_file
-from tests.e2e.laptop import Laptop, add_laptop
+from tests.e2e.laptop import Laptop
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
@@ -104,23 +103,19 @@ async def test_a_power_cut_does_not_separate_a_grade_from_its_annotations(
     assert await count_released_annotations(classroom) == 1
 
 
-def test_annotations_stay_private_if_a_release_from_home_is_rejected(
-    classroom: Classroom, tmp_path: Path
+@async_test
+async def test_annotations_stay_private_if_a_release_from_home_is_rejected(
+    classroom: Classroom, laptop: Laptop, tmp_path: Path
 ) -> None:
     staff = classroom.instructor
     assignment = classroom.assignment
+    preview = await grade_with_annotations(classroom, tmp_path)
+    await laptop.leave()
+    await release_grades(await laptop.restart_offline(), preview=preview)
+    await laptop.leave()
+    (row,) = (line.row for line in preview.lines if line.will_release)
+    await save_grade_draft(staff, assignment=assignment, row=row, points=100, feedback="")
+    await laptop.sync()
 
-    async def scenario(laptop: Laptop) -> None:
-        preview = await grade_with_annotations(classroom, tmp_path)
-        await laptop.leave()
-        await release_grades(await laptop.restart_offline(), preview=preview)
-        await laptop.leave()
-        (row,) = (line.row for line in preview.lines if line.will_release)
-        await save_grade_draft(staff, assignment=assignment, row=row, points=100, feedback="")
-        await laptop.sync()
-
-        assert (await load_assignment_details(classroom.students[0], assignment=assignment)).grade is None
-        assert await count_released_annotations(classroom) == 0
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+    assert (await load_assignment_details(classroom.students[0], assignment=assignment)).grade is None
+    assert await count_released_annotations(classroom) == 0

@@ -1,6 +1,5 @@
 """Rubrics and regrade requests on a real node: two graders, rescoring, key resets, copies and recovery."""
 
-import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -251,19 +250,20 @@ async def assert_restored(room: Classroom, student: Session) -> None:
     assert [mark.text for mark in await load_released_annotations(student, **key(room))] == ["Final"]
 
 
-def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_records_are_restored_from_a_backup_on_a_new_machine(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     passphrases = {person.username: person.passphrase for person in classroom.school.people}
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def grade_and_back_up() -> None:
+    try:
         await submit_file(classroom.students[0], classroom.assignment, WORK)
         await annotate(classroom)
         await grade_everyone(classroom)
         await request_and_reply(classroom)
         await back_up(classroom.admin, share)
-
-    async def restore(backup: Path) -> None:
+        backup = next(share.glob("*/*.list"))
         await machine.restart()
         await restore_school(
             machine.link,
@@ -276,10 +276,6 @@ def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroo
             machine.link, username="mia", passphrase=passphrases["mia"], user_data=machine.user_data
         )
         await assert_restored(classroom, mia)
-
-    try:
-        asyncio.run(grade_and_back_up())
-        asyncio.run(restore(next(share.glob("*/*.list"))))
     finally:
         machine.close()
 

@@ -1,6 +1,5 @@
 """A grade stays with its version, whatever changes it, until staff choose another."""
 
-import asyncio
 import csv
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -34,7 +33,7 @@ from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
 from lms_desktop.school.deadlines import DAY, HOUR
 from lms_desktop.school.machines.lifecycle import Void
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, submit_file
-from tests.e2e.laptop import add_laptop
+from tests.e2e.laptop import Laptop
 from tests.node.launcher import node_command, set_clock
 from tests.support.async_tests import async_test
 from tests.support.grades.gradebook import load, paste, percents, release, set_scheme
@@ -322,36 +321,34 @@ async def test_unsent_zero_remembers_that_the_work_was_missing(room: Classroom, 
     assert await released_total(room) is None
 
 
-def test_zero_entered_offline_is_withheld_once_the_work_has_arrived(
-    classroom: Classroom, tmp_path: Path
+@async_test
+async def test_zero_entered_offline_is_withheld_once_the_work_has_arrived(
+    classroom: Classroom, laptop: Laptop, tmp_path: Path
 ) -> None:
-    async def scenario() -> None:
-        omar = classroom.instructor
-        await paste(classroom, "5\n0")
-        first, _second = (await preview_release(omar, assignment=classroom.assignment)).lines
-        await release_grades(omar, preview=ReleasePreview(classroom.assignment, (first,)))
-        await laptop.leave()
-        await submit(classroom, tmp_path)
-        at_home = await laptop.restart_offline()
-        row = await load_row(classroom, at_home)
-        with pytest.raises(InvalidInputError, match="offline"):
-            await regrade(at_home, assignment=row.assignment, row=row, points=0, feedback="")
-        await save(at_home, row, 0)
-        assert not (await preview_release(at_home, assignment=row.assignment)).release_count
-        await laptop.sync()
-        preview = await preview_release(omar, assignment=row.assignment)
-        assert [(line.will_release, line.reason) for line in preview.lines] == [
-            (False, "zero, but work has arrived"),
-            (True, "not submitted"),
-        ]
-        assert preview.stale_zero_count == 1
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
+    omar = classroom.instructor
+    await paste(classroom, "5\n0")
+    first, _second = (await preview_release(omar, assignment=classroom.assignment)).lines
+    await release_grades(omar, preview=ReleasePreview(classroom.assignment, (first,)))
+    await laptop.leave()
+    await submit(classroom, tmp_path)
+    at_home = await laptop.restart_offline()
+    row = await load_row(classroom, at_home)
+    with pytest.raises(InvalidInputError, match="offline"):
+        await regrade(at_home, assignment=row.assignment, row=row, points=0, feedback="")
+    await save(at_home, row, 0)
+    assert not (await preview_release(at_home, assignment=row.assignment)).release_count
+    await laptop.sync()
+    preview = await preview_release(omar, assignment=row.assignment)
+    assert [(line.will_release, line.reason) for line in preview.lines] == [
+        (False, "zero, but work has arrived"),
+        (True, "not submitted"),
+    ]
+    assert preview.stale_zero_count == 1
 
 
 @pytest.mark.parametrize(("keep_shares", "total"), [(True, 8500), (False, 6500)])
-def test_reweighting_can_keep_each_share(room: Classroom, keep_shares: bool, total: int) -> None:
+@async_test
+async def test_reweighting_can_keep_each_share(room: Classroom, keep_shares: bool, total: int) -> None:
     async def save_rubric(*maxima: int) -> Rubric:
         parts = (Criterion(n, f"Part {n}", CriterionKind.POINTS, top) for n, top in enumerate(maxima, 1))
         rubric = Rubric(tuple(parts))
@@ -364,18 +361,15 @@ def test_reweighting_can_keep_each_share(room: Classroom, keep_shares: bool, tot
         )
         return rubric
 
-    async def scenario() -> None:
-        rubric, row = await save_rubric(1000, 1000), await load_row(room)
-        await save_rubric(500, 1500)
-        await rubrics.save_criterion_scores(  # from a computer that has not seen the edit
-            room.instructor,
-            assignment=room.assignment,
-            row=row,
-            rubric=rubric,
-            scores={1: (1000, ""), 2: (800, "")},
-        )
-        assert await released_total(room) == total
-        await save_rubric(1000, 1000)
-        assert await released_total(room) == 9000
-
-    asyncio.run(scenario())
+    rubric, row = await save_rubric(1000, 1000), await load_row(room)
+    await save_rubric(500, 1500)
+    await rubrics.save_criterion_scores(  # from a computer that has not seen the edit
+        room.instructor,
+        assignment=room.assignment,
+        row=row,
+        rubric=rubric,
+        scores={1: (1000, ""), 2: (800, "")},
+    )
+    assert await released_total(room) == total
+    await save_rubric(1000, 1000)
+    assert await released_total(room) == 9000

@@ -105,7 +105,8 @@ async def test_code_is_not_used_up_without_a_quorum(lab: Classroom) -> None:
     assert (await claim(lab.admin, pairing.url)).public == pairing.device
 
 
-def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
+@async_test
+async def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     admin, student = classroom.admin, classroom.students[0]
@@ -115,7 +116,7 @@ def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
     async def is_purged() -> bool:
         return len(await admin.query(list_erasable_entries, student.person.number)) == 1
 
-    async def run() -> None:
+    try:
         await enable_access(admin, student)
         kept, lost = [await claim(admin, (await offer_pairing(student, label=name)).url) for name in "AB"]
         await revoke_device(admin, lost.public)
@@ -132,9 +133,6 @@ def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
         assert not await machine.link.query(get_grant, lost.public)
         (grant,) = await machine.link.query(get_grant, kept.public)
         assert (await open_device_session(machine.link, kept, grant, tmp_path)).person == student.person
-
-    try:
-        asyncio.run(run())
     finally:
         machine.close()
 

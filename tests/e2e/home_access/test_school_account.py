@@ -136,30 +136,28 @@ async def test_unreachable_home_folder_is_reported_and_changes_nothing(
 
 
 @posix_only
-def test_app_process_signs_in_with_the_configured_folder(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_app_process_signs_in_with_the_configured_folder(classroom: Classroom, tmp_path: Path) -> None:
     student = classroom.students[0]
     person = student.person.number
-
-    async def link_for_a_day() -> None:
-        await enable_access(classroom.admin, student)
-        await classroom.admin.send(PersonRename(person, "Ana", f"{login_name()}@example.org"), label="")
-        await link_account(student, OsAccount(login_name(), tmp_path))
-        (device,) = await load_devices(student, person)
-        await student.send(DeviceRenew(device.public, 1), label="")
 
     async def is_renewed() -> bool:
         (device,) = await load_devices(student, person)
         return device.expires > device.timestamp + 2 * DAY
 
-    asyncio.run(link_for_a_day())
+    await enable_access(classroom.admin, student)
+    await classroom.admin.send(PersonRename(person, "Ana", f"{login_name()}@example.org"), label="")
+    await link_account(student, OsAccount(login_name(), tmp_path))
+    (device,) = await load_devices(student, person)
+    await student.send(DeviceRenew(device.public, 1), label="")
     environment = os.environ | {
         "LMS_DESKTOP_SIGN_IN_FOLDER": str(tmp_path),
         "LMS_DESKTOP_USER_DATA": str(tmp_path / "user"),
         "QT_QPA_PLATFORM": "offscreen",
     }
     command = [sys.executable, "-m", "lms_desktop", "--attach", "--data", str(classroom.school.nodes[0].data)]
-    with subprocess.Popen(command, env=environment) as app:
+    with subprocess.Popen(command, env=environment) as app:  # noqa: ASYNC220
         try:
-            asyncio.run(eventually(is_renewed))
+            await eventually(is_renewed)
         finally:
             app.terminate()

@@ -100,7 +100,8 @@ def test_failed_stick_backups_do_not_count_and_the_next_one_restores(
     assert restore_from(classroom, stick, tmp_path) == saved
 
 
-def test_nightly_backup_recognises_its_drive(classroom: Classroom, stick: Path, tmp_path: Path) -> None:
+@async_test
+async def test_nightly_backup_recognises_its_drive(classroom: Classroom, stick: Path, tmp_path: Path) -> None:
     admin = classroom.admin
     mount_point = tmp_path / "usb"
     unmounted = tmp_path / "unmounted"
@@ -117,24 +118,24 @@ def test_nightly_backup_recognises_its_drive(classroom: Classroom, stick: Path, 
 
         return await eventually(finished)
 
-    def back_up_with(drive: Path, **options: bool) -> BackupState:
+    async def back_up_with(drive: Path, **options: bool) -> BackupState:
         mount_point.unlink()
         mount_point.symlink_to(drive)
-        return asyncio.run(attempt(**options))
+        return await attempt(**options)
 
     mount_point.symlink_to(stick)
-    first = asyncio.run(back_up(admin, mount_point))
+    first = await back_up(admin, mount_point)
 
-    state = back_up_with(unmounted)
+    state = await back_up_with(unmounted)
     assert "not connected" in backup.format_backup_warning(state)
     assert state.last is not None
     assert state.last.created_ms == first.created_ms
-    assert back_up_with(unmounted, accept_new_drive=True).completed == first
-    assert back_up_with(other).is_drive_unknown
+    assert (await back_up_with(unmounted, accept_new_drive=True)).completed == first
+    assert (await back_up_with(other)).is_drive_unknown
     assert [*unmounted.iterdir(), *other.iterdir()] == []
 
-    assert back_up_with(other, accept_new_drive=True).error == ""
-    assert back_up_with(stick).error == ""
+    assert (await back_up_with(other, accept_new_drive=True)).error == ""
+    assert (await back_up_with(stick)).error == ""
     assert len(folders.list_backups(stick)) == 2
 
 

@@ -26,6 +26,7 @@ from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.recovery.backups import back_up, restore_school
 from tests.support.templates import Template, Templates
 
@@ -51,17 +52,14 @@ class Backup:
     passphrase: str
     machine: DemoNode
 
-    def restore_from(self, share: Path, key: str | None = None) -> RepairSummary:
-        async def run() -> RepairSummary:
-            return await restore_school(
-                self.machine.link,
-                backup=list_path(share),
-                recovery_key=key or self.key,
-                username="ines",
-                passphrase=self.passphrase,
-            )
-
-        return asyncio.run(run())
+    async def restore_from(self, share: Path, key: str | None = None) -> RepairSummary:
+        return await restore_school(
+            self.machine.link,
+            backup=list_path(share),
+            recovery_key=key or self.key,
+            username="ines",
+            passphrase=self.passphrase,
+        )
 
 
 @pytest.fixture
@@ -76,11 +74,8 @@ def valid_backup(templates: Templates, tmp_path: Path) -> Iterator[Backup]:
         machine.close()
 
 
-def stage(machine: DemoNode) -> SetupStage:
-    async def run() -> SetupStage:
-        return (await setup.get_setup_status(machine.link)).stage
-
-    return asyncio.run(run())
+async def stage(machine: DemoNode) -> SetupStage:
+    return (await setup.get_setup_status(machine.link)).stage
 
 
 def list_path(share: Path) -> Path:
@@ -176,7 +171,8 @@ def drop_first_entry(share: Path, key: RecoveryKey) -> None:
         (drop_first_entry, InvalidFileError, "records are damaged"),
     ],
 )
-def test_invalid_backup_is_rejected(
+@async_test
+async def test_invalid_backup_is_rejected(
     valid_backup: Backup,
     tmp_path: Path,
     corrupt: Callable[[Path, RecoveryKey], None],
@@ -187,41 +183,41 @@ def test_invalid_backup_is_rejected(
     shutil.copytree(valid_backup.share, share, ignore=shutil.ignore_patterns(folders.COPIES_DIR))
     corrupt(share, RecoveryKey.parse(valid_backup.key))
     with pytest.raises(error, match=message):
-        valid_backup.restore_from(share)
-    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
-    assert valid_backup.restore_from(valid_backup.share).plan.epoch == 2, (
+        await valid_backup.restore_from(share)
+    assert await stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+    assert (await valid_backup.restore_from(valid_backup.share)).plan.epoch == 2, (
         "the failed attempt does not block the next one"
     )
 
 
-def test_recovery_key_of_another_school_is_rejected(valid_backup: Backup) -> None:
+@async_test
+async def test_recovery_key_of_another_school_is_rejected(valid_backup: Backup) -> None:
     with pytest.raises(InvalidFileError, match="different school"):
-        valid_backup.restore_from(valid_backup.share, RecoveryKey.generate().text)
-    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+        await valid_backup.restore_from(valid_backup.share, RecoveryKey.generate().text)
+    assert await stage(valid_backup.machine) is SetupStage.NO_SCHOOL
 
 
-def test_restored_school_can_be_backed_up_and_restored_again(valid_backup: Backup, tmp_path: Path) -> None:
+@async_test
+async def test_restored_school_can_be_backed_up_and_restored_again(
+    valid_backup: Backup, tmp_path: Path
+) -> None:
     """The second backup's log spans two epochs."""
-    valid_backup.restore_from(valid_backup.share)
+    await valid_backup.restore_from(valid_backup.share)
     share = tmp_path / "share"
     share.mkdir()
     (third,) = create_demo_nodes(tmp_path / "third", ("O",))
-
-    async def run() -> None:
-        admin = await signin.sign_in(
-            valid_backup.machine.link,
-            username="ines",
-            passphrase=valid_backup.passphrase,
-            user_data=valid_backup.machine.user_data,
-        )
-        await back_up(admin, share)
-        third.start()
-        await third.wait_until_ready()
-
-    asyncio.run(run())
+    admin = await signin.sign_in(
+        valid_backup.machine.link,
+        username="ines",
+        passphrase=valid_backup.passphrase,
+        user_data=valid_backup.machine.user_data,
+    )
+    await back_up(admin, share)
+    third.start()
+    await third.wait_until_ready()
     valid_backup.machine = third
     try:
-        assert valid_backup.restore_from(share).plan.epoch == 3
-        assert stage(third) is SetupStage.READY
+        assert (await valid_backup.restore_from(share)).plan.epoch == 3
+        assert await stage(third) is SetupStage.READY
     finally:
         third.close()

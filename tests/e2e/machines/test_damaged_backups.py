@@ -22,6 +22,7 @@ from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.protocol.alarms import Alarm
 from tests.e2e.lab import Classroom, has_blob, new_assignment, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.machines.drives import stick as stick
 from tests.support.polling import eventually
 from tests.support.recovery.backups import flip_bit, flip_log_bit, last_part
@@ -144,17 +145,18 @@ def test_unreadable_latest_backup_is_not_passed_over_in_silence(
     assert "may differ" not in output
 
 
-def test_only_computer_with_a_damaged_log_advises_a_restore(classroom: Classroom) -> None:
+@async_test
+async def test_only_computer_with_a_damaged_log_advises_a_restore(classroom: Classroom) -> None:
     (only,) = classroom.school.nodes
     only.stop()
     flip_log_bit(only.data, 12)
-    asyncio.run(only.restart())
+    await only.restart()
 
     async def is_reported() -> bool:
         return "no other storage computer" in (await only.status()).alarm_text
 
-    asyncio.run(eventually(is_reported))
-    status = asyncio.run(only.status())
+    await eventually(is_reported)
+    status = await only.status()
     assert status.may_need_repair
     assert "rebuild" not in status.alarm_text
     assert "Repair the school" in status.alarm_text

@@ -147,13 +147,13 @@ def run_admin(*arguments: str) -> str:
     return result.stdout
 
 
-def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) -> None:
+@async_test
+async def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "lab", ("A", "B", "C"))
     new = create_demo_nodes(tmp_path / "new", ("D", "E"))
     share = tmp_path / "share"
     share.mkdir()
-
-    async def run() -> None:
+    try:
         classroom = await create_classroom(school)
         student, admin = classroom.students[0], classroom.admin
         submissions = {}
@@ -256,22 +256,19 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
             return (await d.status()).digest == (await e.status()).digest
 
         await eventually(digests_match)
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
         for machine in new:
             machine.close()
 
 
-def test_classes_are_not_copied_with_a_course_and_survive_a_restore(tmp_path: Path) -> None:
+@async_test
+async def test_classes_are_not_copied_with_a_course_and_survive_a_restore(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "lab", ("A",))
     (new,) = create_demo_nodes(tmp_path / "new", ("D",))
     share = tmp_path / "share"
     share.mkdir()
-
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         source = (await create_course(admin, Course("Art", "A", ""))).record_id
         cohort = await cohorts.save_cohort(admin, title="7A", added=[admin.person.number])
@@ -287,9 +284,6 @@ def test_classes_are_not_copied_with_a_course_and_survive_a_restore(tmp_path: Pa
         assert await new.link.query(list_cohorts) == [
             CohortRow(cohort, "7A", (admin.person.number,), (source,))
         ]
-
-    try:
-        asyncio.run(run())
     finally:
         new.close()
         school.close()

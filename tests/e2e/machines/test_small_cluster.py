@@ -1,6 +1,5 @@
 """Submissions in a school with fewer than three storage nodes, and when more join."""
 
-import asyncio
 from functools import partial
 from pathlib import Path
 
@@ -14,18 +13,19 @@ from lms_desktop.demo.nodes import close_nodes, create_demo_nodes
 from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.protocol.local import ItemState
 from tests.e2e.lab import has_blob, submit_file, temporary_classroom
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 
 @pytest.mark.parametrize("still_in_outbox", [True, False])
-def test_submission_reports_its_replica_count_and_replicates_to_new_nodes(
+@async_test
+async def test_submission_reports_its_replica_count_and_replicates_to_new_nodes(
     tmp_path: Path, still_in_outbox: bool
 ) -> None:
     joiners = create_demo_nodes(tmp_path / "later", ("B", "C"))
     essay = tmp_path / "essay.txt"
     essay.write_text("my essay")
-
-    async def scenario() -> None:
+    try:
         async with temporary_classroom(tmp_path / "school") as classroom:
             (student,), (first,) = classroom.students, classroom.school.nodes
             item = await submit_file(student, classroom.assignment, essay)
@@ -59,19 +59,16 @@ def test_submission_reports_its_replica_count_and_replicates_to_new_nodes(
                 assert has_blob(machine, item.manifest)
             if still_in_outbox:
                 assert (await submit.wait_for_submission(student, item=item)).state is ItemState.DURABLE
-
-    try:
-        asyncio.run(scenario())
     finally:
         close_nodes(joiners)
 
 
-def test_submission_replicates_after_its_authors_key_reset(tmp_path: Path) -> None:
+@async_test
+async def test_submission_replicates_after_its_authors_key_reset(tmp_path: Path) -> None:
     (joiner,) = create_demo_nodes(tmp_path / "later", ("B",))
     essay = tmp_path / "essay.txt"
     essay.write_text("my essay")
-
-    async def scenario() -> None:
+    try:
         async with temporary_classroom(tmp_path / "school") as classroom:
             item = await submit_file(classroom.students[0], classroom.assignment, essay)
             (account,) = (
@@ -89,8 +86,5 @@ def test_submission_replicates_after_its_authors_key_reset(tmp_path: Path) -> No
                 return any(listed.finished and listed.holders for listed in await student.outbox())
 
             await eventually(copied)
-
-    try:
-        asyncio.run(scenario())
     finally:
         close_nodes([joiner])

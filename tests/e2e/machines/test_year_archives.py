@@ -150,10 +150,12 @@ async def test_bad_drives_free_nothing_and_a_repetition_finishes(
         assert await read_work(classroom, version) == WORK
 
 
-def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_files(
+@async_test
+async def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_files(
     classroom: Classroom, tmp_path: Path
 ) -> None:
-    async def scenario(node: DemoNode) -> None:
+    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with contextlib.closing(node):
         year = await teach_and_finish(classroom, tmp_path)
         kept, erased = year.versions
         await archive_year(classroom.admin, year.id, tmp_path)
@@ -182,10 +184,6 @@ def test_a_later_backup_restores_without_the_archive_and_attaching_skips_erased_
         assert not (await attach_year(admin, year.id, tmp_path)).lacking
         assert has_blob(node, kept.manifest)
         assert not has_blob(node, erased.manifest)
-
-    (node,) = create_demo_nodes(tmp_path / "new", ("N",))
-    with contextlib.closing(node):
-        asyncio.run(scenario(node))
 
 
 @pytest.mark.slow

@@ -1,6 +1,5 @@
 """Messages that staff start, on real nodes: recipients, retries, outages, key resets and erasure."""
 
-import asyncio
 import zipfile
 from pathlib import Path
 
@@ -49,7 +48,10 @@ async def texts(student: Session) -> list[str]:
     return [row.text for row in await threads.list_own_threads(student)]
 
 
-def test_only_students_who_still_have_to_submit_are_preselected(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_only_students_who_still_have_to_submit_are_preselected(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     instructor = classroom.instructor
     first, second = numbers(classroom)
 
@@ -57,23 +59,18 @@ def test_only_students_who_still_have_to_submit_are_preselected(classroom: Class
         rows = await sending.list_non_submitters(instructor, course=classroom.course, assignment=assignment)
         return [(row.person, row.is_preselected, row.note) for row in rows]
 
-    async def run() -> None:
-        await submit_file(classroom.students[0], classroom.assignment, pdfs.sample(tmp_path))
-        assert await listed(classroom.assignment) == [(second, True, "")]
+    await submit_file(classroom.students[0], classroom.assignment, pdfs.sample(tmp_path))
+    assert await listed(classroom.assignment) == [(second, True, "")]
 
-        excused = await new_assignment(classroom)
-        await extensions.set_exemption(
-            instructor, assignment=excused, students=[first], exempt=True, reason=""
-        )
-        row = (await load_grading_list(instructor, assignment=excused)).rows[1]
-        await save_grade_draft(instructor, assignment=excused, row=row, points=500, feedback="")
-        assert await listed(excused) == [(first, False, "exempt"), (second, False, "already graded")]
+    excused = await new_assignment(classroom)
+    await extensions.set_exemption(instructor, assignment=excused, students=[first], exempt=True, reason="")
+    row = (await load_grading_list(instructor, assignment=excused)).rows[1]
+    await save_grade_draft(instructor, assignment=excused, row=row, points=500, feedback="")
+    assert await listed(excused) == [(first, False, "exempt"), (second, False, "already graded")]
 
-        selective = await new_assignment(classroom)
-        await assign_to(instructor, assignment=selective, students=[first])
-        assert await listed(selective) == [(first, True, ""), (second, False, "not assigned")]
-
-    asyncio.run(run())
+    selective = await new_assignment(classroom)
+    await assign_to(instructor, assignment=selective, students=[first])
+    assert await listed(selective) == [(first, True, ""), (second, False, "not assigned")]
 
 
 @async_test

@@ -28,7 +28,7 @@ from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_accounts, list_people
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.laptop import activate, add_laptop, is_ready
+from tests.e2e.laptop import Laptop, activate, is_ready
 from tests.e2e.paper.grading_room import GradingRoom
 from tests.support.async_tests import async_test
 from tests.support.files.pdf_text import page_texts
@@ -243,36 +243,34 @@ async def test_download_all_saves_annotated_pdfs_in_a_new_folder(room: GradingRo
     assert path.read_bytes() == b"edited"
 
 
-def test_an_offline_grader_leaks_nothing_about_pages_that_a_colleague_moves(room: GradingRoom) -> None:
+@async_test
+async def test_an_offline_grader_leaks_nothing_about_pages_that_a_colleague_moves(
+    room: GradingRoom, laptop: Laptop
+) -> None:
     school = room.classroom.school
+    _pile, (_mia_1, mia_2, _yusuf_1, yusuf_2) = await room.confirm_both()
+    await room.grade(student=room.yusuf)
+    await room.release()
+    await room.annotate(mia_2, "Not Mia's page")
+    await room.grade()
+    await laptop.catch_up()
+    staff = await sign_in(school, "omar", laptop.node)
+    await activate(staff)
+    await eventually(lambda: is_ready(staff))
 
-    async def run() -> None:
-        _pile, (_mia_1, mia_2, _yusuf_1, yusuf_2) = await room.confirm_both()
-        await room.grade(student=room.yusuf)
-        await room.release()
-        await room.annotate(mia_2, "Not Mia's page")
-        await room.grade()
-        await laptop.catch_up()
-        staff = await sign_in(school, "omar", laptop.node)
-        await activate(staff)
-        await eventually(lambda: is_ready(staff))
+    room.teacher = await laptop.restart_offline()
+    script = (await room.row()).script.record
+    assert script is not None
+    assert (await open_script(room.teacher, script)).pdf.startswith(b"%PDF")
+    await room.release()
+    await script_grading.annotate(room.teacher, room.assignment, room.yusuf, yusuf_2, "Not Yusuf's page")
 
-        room.teacher = await laptop.restart_offline()
-        script = (await room.row()).script.record
-        assert script is not None
-        assert (await open_script(room.teacher, script)).pdf.startswith(b"%PDF")
-        await room.release()
-        await script_grading.annotate(room.teacher, room.assignment, room.yusuf, yusuf_2, "Not Yusuf's page")
-
-        await laptop.leave()
-        room.teacher = await sign_in(school, "omar")
-        await arranging.unassign_pages(room.teacher, await room.pile(), [mia_2, yusuf_2])
-        await laptop.sync()
-        room.teacher = await sign_in(school, "omar")
-        room.classroom.students[:] = [await sign_in(school, name) for name in ("mia", "yusuf")]
-        assert await room.visible(0) == (None, [])
-        assert await room.visible(1) == (None, [])
-        assert (await room.row()).is_script_changed_since_release
-
-    with add_laptop(room.classroom) as laptop:
-        asyncio.run(run())
+    await laptop.leave()
+    room.teacher = await sign_in(school, "omar")
+    await arranging.unassign_pages(room.teacher, await room.pile(), [mia_2, yusuf_2])
+    await laptop.sync()
+    room.teacher = await sign_in(school, "omar")
+    room.classroom.students[:] = [await sign_in(school, name) for name in ("mia", "yusuf")]
+    assert await room.visible(0) == (None, [])
+    assert await room.visible(1) == (None, [])
+    assert (await room.row()).is_script_changed_since_release

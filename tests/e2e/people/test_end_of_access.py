@@ -37,7 +37,7 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import signin
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.courses import CourseSetStaff, list_groups
 from lms_desktop.school.courses.key_holders import list_course_keys
@@ -197,10 +197,13 @@ async def test_change_waits_until_lost_changes_are_restored(classroom: Classroom
     await change_passphrase(teacher, classroom.passphrase("omar"))
 
 
-def test_lesson_end_and_revealed_questions_outlast_their_author(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_lesson_end_and_revealed_questions_outlast_their_author(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     """Their author is reset and erased, and then a restore replays the purged log."""
-
-    async def run(node: DemoNode) -> None:
+    with closing(create_demo_nodes(tmp_path, ("R",))[0]) as replacement:
+        node = replacement
         room = classroom
         author = await add_colleague(room)
         person_id = author.person.number
@@ -228,9 +231,6 @@ def test_lesson_end_and_revealed_questions_outlast_their_author(classroom: Class
         teacher = await sign_in(room.school, "omar", node)
         records = await load_records(teacher, RevealedQuestions, course=room.course)
         assert [record.content for record in records] == [REVEALED]
-
-    with closing(create_demo_nodes(tmp_path, ("R",))[0]) as replacement:
-        asyncio.run(run(replacement))
 
 
 @async_test

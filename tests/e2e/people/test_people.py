@@ -20,6 +20,7 @@ from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import AccountRow, PersonAdd
 from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
+from tests.support.async_tests import async_test
 
 INVALID_ROWS = 50
 STUDENTS = 2_000
@@ -32,10 +33,10 @@ async def by_username(session: Session, username: str) -> AccountRow:
     return next(row for row in await people.list_accounts(session) if row.username == username)
 
 
-def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
+@async_test
+async def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
-
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         path = tmp_path / "students.csv"
         path.write_text(make_roster_csv(STUDENTS), encoding="utf-8-sig")
@@ -108,17 +109,14 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
             file.write_bytes(content)
             with pytest.raises(InvalidFileError, match=expected):
                 await importer.preview_students(admin, path=file)
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
 
 
-def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None:
+@async_test
+async def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
-
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         for username, name in (("leila", ARABIC), ("bobby", MARKUP), ("eve", FORMULA)):
             await people.add_person(admin, person=NewPerson(username, name))
@@ -170,14 +168,12 @@ def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None
         assert len(rows) == count + 1
         cells = [cell.strip('"') for row in rows for cell in row.split(",")]
         assert not [cell for cell in cells if cell.startswith("=")]
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
 
 
-def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Path) -> None:
+@async_test
+async def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Path) -> None:
     """Two administrators on partitioned machines can assign the same username concurrently."""
     school = DemoSchool(tmp_path / "school", ("A",))
     machine = school.nodes[0]
@@ -187,7 +183,7 @@ def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Pa
             machine.link, username=username, passphrase=passphrase, user_data=machine.user_data
         )
 
-    async def run() -> None:
+    try:
         admin = await school.create_cluster()
         invitation = await people.add_person(admin, person=NewPerson("mia", "Mia Larsen"))
         with pytest.raises(InvalidInputError, match="already in use"):
@@ -212,9 +208,6 @@ def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Pa
         await people.rename(admin, person=mia.number, name=mia.name, username="mia.berg")
         assert (await enter("mia.berg", berg)).person.number == mia.number
         assert not any(row.shares_username for row in await people.list_accounts(admin))
-
-    try:
-        asyncio.run(run())
     finally:
         school.close()
 

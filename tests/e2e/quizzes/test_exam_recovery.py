@@ -59,14 +59,14 @@ async def drain_outbox(session: Session) -> None:
     await eventually(is_drained)
 
 
-def test_backup_restores_submitted_and_open_attempts(
+@async_test
+async def test_backup_restores_submitted_and_open_attempts(
     classroom: Classroom, tmp_path: Path, drawing: Path
 ) -> None:
     school = classroom.school
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def run() -> None:
+    try:
         quiz = await open_exam(classroom.instructor, classroom.course, classroom.students)
         for student, text in zip(classroom.students, ("open", "submitted"), strict=True):
             attempt = await start_attempt(student, quiz.assignment)
@@ -91,9 +91,6 @@ def test_backup_restores_submitted_and_open_attempts(
         assert first.submitted is not None
         assert second.prompts(await load_staff_questions(staff, quiz)) == attempt.prompts
         assert await read_response_file(staff, file, second.versions[0].submission) == b"a cell"
-
-    try:
-        asyncio.run(run())
     finally:
         machine.close()
 

@@ -50,39 +50,36 @@ def minutes_left(attempt: QuizAttempt) -> int:
 
 
 @pytest.mark.parametrize("is_collected", [False, True])
-def test_attempt_reaches_staff_with_its_files_and_one_valid_receipt(
+@async_test
+async def test_attempt_reaches_staff_with_its_files_and_one_valid_receipt(
     classroom: Classroom, tmp_path: Path, is_collected: bool
 ) -> None:
     drawing, receipt_file = tmp_path / "drawing.txt", tmp_path / "receipt.lms"
     drawing.write_bytes(b"a cell")
-
-    async def run() -> bytes:
-        quiz, student, attempt = await begin(classroom)
-        staff = classroom.instructor
-        file = await upload_response_file(student, quiz, drawing, ())
-        attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
-        await attempt.save()
-        if is_collected:
-            await collect_attempts(staff, quiz, [await history_of(classroom, quiz)])
-        else:
-            await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
-        history, question_set = await history_of(classroom, quiz), await load_staff_questions(staff, quiz)
-        assert await collect_attempts(staff, quiz, [history]) == []
-        assert (texts(history), history.prompts(question_set)) == (["tilt"], attempt.prompts)
-        assert (await get_assignment(student, quiz.assignment)).content.points == 2200
-        submission = history.versions[0].submission
-        assert submission is not None
-        assert submission.is_collected == is_collected
-        assert await read_response_file(staff, file, submission) == b"a cell"
-        assert await find_running_exam(student) is None
-        with pytest.raises(CommandRejectedError, match="no attempts left"):
-            await start_attempt(student, quiz.assignment)
-        return (await receipts.load_receipt(student, version=submission)).raw
-
-    receipt_file.write_bytes(asyncio.run(run()))
-    assert (
-        verify.main([str(receipt_file), "--data", str(classroom.school.nodes[0].data)]) == verify.EXIT_VALID
-    )
+    quiz, student, attempt = await begin(classroom)
+    staff = classroom.instructor
+    file = await upload_response_file(student, quiz, drawing, ())
+    attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
+    await attempt.save()
+    if is_collected:
+        await collect_attempts(staff, quiz, [await history_of(classroom, quiz)])
+    else:
+        await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
+    history, question_set = await history_of(classroom, quiz), await load_staff_questions(staff, quiz)
+    assert await collect_attempts(staff, quiz, [history]) == []
+    assert (texts(history), history.prompts(question_set)) == (["tilt"], attempt.prompts)
+    assert (await get_assignment(student, quiz.assignment)).content.points == 2200
+    submission = history.versions[0].submission
+    assert submission is not None
+    assert submission.is_collected == is_collected
+    assert await read_response_file(staff, file, submission) == b"a cell"
+    assert await find_running_exam(student) is None
+    with pytest.raises(CommandRejectedError, match="no attempts left"):
+        await start_attempt(student, quiz.assignment)
+    receipt = await receipts.load_receipt(student, version=submission)
+    receipt_file.write_bytes(receipt.raw)
+    arguments = [str(receipt_file), "--data", str(classroom.school.nodes[0].data)]
+    assert await asyncio.to_thread(verify.main, arguments) == verify.EXIT_VALID
 
 
 @async_test

@@ -1,6 +1,5 @@
 """A question bank survives a backup and restore."""
 
-import asyncio
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -11,18 +10,25 @@ from lms_desktop.client.signin import signin
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
 from tests.support.quizzes.quiz_items import ITEMS
 from tests.support.recovery.backups import back_up, restore_school
 
 
-def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_questions_and_images_are_restored_on_a_new_machine(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     image = item_image(bytes(100_000), ".png")
     items = [ITEMS["numeric"], replace(ITEMS["essay"], text=f"![]({image.name})", images=(image,))]
     passphrases = {person.username: person.passphrase for person in classroom.school.people}
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def run(backup: Path) -> None:
+    try:
+        for item in items:  # one inline batch and one blob
+            await ItemBank(classroom.instructor, classroom.course).add([item])
+        await back_up(classroom.admin, share)
+        backup = next(share.glob("*/*.list"))
         await machine.restart()
         await restore_school(
             machine.link,
@@ -37,14 +43,5 @@ def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom
         bank = ItemBank(omar, classroom.course)
         await bank.load()
         assert set(bank.items.values()) == set(items)
-
-    async def fill_and_back_up() -> None:
-        for item in items:  # one inline batch and one blob
-            await ItemBank(classroom.instructor, classroom.course).add([item])
-        await back_up(classroom.admin, share)
-
-    try:
-        asyncio.run(fill_and_back_up())
-        asyncio.run(run(next(share.glob("*/*.list"))))
     finally:
         machine.close()

@@ -94,18 +94,18 @@ async def test_staff_see_points_that_depend_on_a_false_locale(classroom: Classro
     assert await standing(classroom.instructor, quiz) == ("es_MX", 100, 1)
 
 
-def test_a_backup_keeps_the_locales_and_the_accepted_readings(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_a_backup_keeps_the_locales_and_the_accepted_readings(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     share = tmp_path / "share"
     share.mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def prepare() -> int:
+    with closing(machine):
         quiz = await take_quiz(classroom)
         await change_locale(classroom, "es_ES")
         await back_up(classroom.admin, share)
-        return quiz
-
-    async def restore(quiz: int, backup: Path) -> None:
+        backup = next(share.glob("*/*.list"))
         await machine.restart()
         await restore_school(
             machine.link,
@@ -122,10 +122,6 @@ def test_a_backup_keeps_the_locales_and_the_accepted_readings(classroom: Classro
         )
         assert omar.school_locale.tag == "es_MX"
         assert await standing(omar, quiz) == ("es_ES", 100, 0)
-
-    with closing(machine):
-        quiz = asyncio.run(prepare())
-        asyncio.run(restore(quiz, next(share.glob("*/*.list"))))
 
 
 @pytest.mark.slow
@@ -176,11 +172,13 @@ async def test_a_passphrase_is_reset_with_digits_alone(classroom: Classroom) -> 
     assert await standing(classroom.instructor, quiz) == ("es_ES", 100, 0)
 
 
-def test_grades_exported_in_any_language_are_imported_unchanged(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_grades_exported_in_any_language_are_imported_unchanged(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     staff = classroom.instructor
     assignment = classroom.assignment
-
-    async def scenario() -> None:
+    try:
         row = await grading_row(staff, assignment)
         await save_grade_draft(staff, assignment=assignment, row=row, points=725, feedback="جيد، 3 / 5; अच्छा")
         for language in i18n.available_languages():
@@ -190,9 +188,6 @@ def test_grades_exported_in_any_language_are_imported_unchanged(classroom: Class
                 i18n.set_language(reader)
                 plan = await grade_csv.preview_import(staff, assignment=assignment, path=path)
                 assert {line.state for line in plan.lines} == {grade_csv.ImportState.SAME}
-
-    try:
-        asyncio.run(scenario())
     finally:
         i18n.set_language("en")
 

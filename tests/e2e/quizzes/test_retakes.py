@@ -1,6 +1,5 @@
 """Returned quizzes, reopened exams and edited settings on a real node."""
 
-import asyncio
 from contextlib import closing
 from pathlib import Path
 
@@ -158,16 +157,14 @@ async def edit_reopen_and_grant(room: Classroom) -> QuizRow:
     return await load_quiz(staff, quiz.assignment)
 
 
-def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def prepare() -> QuizRow:
+    with closing(machine):
         quiz = await edit_reopen_and_grant(classroom)
         await back_up(classroom.admin, share)
-        return quiz
-
-    async def restore(quiz: QuizRow, backup: Path) -> None:
+        backup = next(share.glob("*/*.list"))
         await machine.restart()
         await restore_school(
             machine.link,
@@ -183,9 +180,6 @@ def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, t
             assert (attempt.row.number, attempt.row.quiz.minutes, bool(attempt.responses)) == expected
             with pytest.raises(CommandRejectedError, match="no attempts left"):
                 await take(student, quiz)
-
-    with closing(machine):
-        asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))
 
 
 @async_test

@@ -1,6 +1,5 @@
 """Quizzes are published on time without their author, and can be changed until the first attempt."""
 
-import asyncio
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -53,7 +52,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from lms_desktop.wire import encode
 from tests.e2e.lab import COURSE, DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
-from tests.e2e.laptop import Laptop, add_laptop
+from tests.e2e.laptop import Laptop
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.polling import eventually
@@ -306,13 +305,13 @@ async def test_course_copy_has_a_scheduled_quiz_once_with_its_category(
     assert (await load_scheme(staff, new)).rule_for(SLOT).category is None
 
 
-def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
+@async_test
+async def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def scenario() -> None:
+    try:
         bank, draft = await write_quiz(classroom)
         await publish_quiz_draft(bank, SLOT, draft, publish_at=await bank.session.now_ms() + DAY_MS)
         admin, school = classroom.admin, classroom.school
@@ -336,9 +335,6 @@ def test_scheduled_quiz_survives_a_backup_and_its_authors_key_reset(
         sent = await drafts.publish(omar, course=bank.course, content=scheduled.content, draft=scheduled)
         mia = await sign_in(classroom.school, "mia", machine)
         assert await take(omar, mia, sent.record_id, "H2O") == (WATER.text, 100)
-
-    try:
-        asyncio.run(scenario())
     finally:
         machine.close()
 
@@ -359,54 +355,46 @@ async def test_erased_schedule_can_be_deleted_and_the_quiz_published_again(class
     assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
 
-def test_schedule_cannot_be_changed_or_cancelled_offline(classroom: Classroom) -> None:
+@async_test
+async def test_schedule_cannot_be_changed_or_cancelled_offline(classroom: Classroom, laptop: Laptop) -> None:
     """The school would publish questions that their author believes to be replaced."""
-
-    async def scenario(laptop: Laptop) -> None:
-        bank, draft = await write_quiz(classroom)
-        at = await bank.session.now_ms() + HOUR_MS
-        await publish_quiz_draft(bank, SLOT, draft, publish_at=at)
-        await laptop.catch_up()
-        away = ItemBank(await laptop.restart_offline(), bank.course)
-        with pytest.raises(InvalidInputError, match="network"):
-            await save_quiz_draft(away, SLOT, replace(draft, title="Not ready"))
-        with pytest.raises(InvalidInputError, match="network"):
-            await publish_quiz_draft(away, SLOT, draft, publish_at=at + HOUR_MS)
-        assert await away.session.pending() == ()
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+    bank, draft = await write_quiz(classroom)
+    at = await bank.session.now_ms() + HOUR_MS
+    await publish_quiz_draft(bank, SLOT, draft, publish_at=at)
+    await laptop.catch_up()
+    away = ItemBank(await laptop.restart_offline(), bank.course)
+    with pytest.raises(InvalidInputError, match="network"):
+        await save_quiz_draft(away, SLOT, replace(draft, title="Not ready"))
+    with pytest.raises(InvalidInputError, match="network"):
+        await publish_quiz_draft(away, SLOT, draft, publish_at=at + HOUR_MS)
+    assert await away.session.pending() == ()
 
 
-def test_a_quiz_that_was_scheduled_offline_is_published_after_syncing(classroom: Classroom) -> None:
-    async def scenario(laptop: Laptop) -> None:
-        bank, draft = await write_quiz(classroom)
-        await laptop.catch_up()
-        away = ItemBank(await laptop.restart_offline(), bank.course)
-        number = await publish_quiz_draft(away, SLOT, draft, publish_at=await away.session.now_ms())
-        assert (await plan_item(away.session, bank.course)).is_waiting
-        await laptop.sync()
-        assert await take(bank.session, classroom.students[0], number, "H2O") == (WATER.text, 100)
+@async_test
+async def test_a_quiz_that_was_scheduled_offline_is_published_after_syncing(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    bank, draft = await write_quiz(classroom)
+    await laptop.catch_up()
+    away = ItemBank(await laptop.restart_offline(), bank.course)
+    number = await publish_quiz_draft(away, SLOT, draft, publish_at=await away.session.now_ms())
+    assert (await plan_item(away.session, bank.course)).is_waiting
+    await laptop.sync()
+    assert await take(bank.session, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
 
-
-def test_unpublished_quiz_can_be_edited_offline(classroom: Classroom) -> None:
-    async def scenario(laptop: Laptop) -> None:
-        bank, draft = await write_quiz(classroom)
-        await publish_quiz_draft(bank, SLOT, draft)
-        draft = await unpublish(bank)
-        await laptop.catch_up()
-        away = ItemBank(await laptop.restart_offline(), bank.course)
-        for title in ("First edit", "Second edit"):
-            await save_quiz_draft(away, SLOT, replace(draft, title=title))
-        await laptop.sync()
-        items = (await load_plan(bank.session, bank.course)).items
-        assert [item.title for item in items if not item.record] == ["Second edit"]
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario(laptop))
+@async_test
+async def test_unpublished_quiz_can_be_edited_offline(classroom: Classroom, laptop: Laptop) -> None:
+    bank, draft = await write_quiz(classroom)
+    await publish_quiz_draft(bank, SLOT, draft)
+    draft = await unpublish(bank)
+    await laptop.catch_up()
+    away = ItemBank(await laptop.restart_offline(), bank.course)
+    for title in ("First edit", "Second edit"):
+        await save_quiz_draft(away, SLOT, replace(draft, title=title))
+    await laptop.sync()
+    items = (await load_plan(bank.session, bank.course)).items
+    assert [item.title for item in items if not item.record] == ["Second edit"]
 
 
 @async_test

@@ -38,7 +38,7 @@ from lms_desktop.school.report_cards.class_teachers import list_class_teachers
 from lms_desktop.school.report_cards.seals import format_code
 from tests.e2e.lab import Classroom
 from tests.e2e.recovery_kit import read_recovery_key
-from tests.e2e.report_cards.year import Year, add_instructor, play
+from tests.e2e.report_cards.year import add_instructor, start_year
 from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.grades.gradebook import set_scheme
@@ -49,41 +49,42 @@ def kit_of(room: Classroom) -> str:
     return read_recovery_key(room.school.folder / "recovery-kit.pdf")
 
 
-def test_a_keeper_who_is_named_later_gets_a_leavers_transcript(classroom: Classroom, tmp_path: Path) -> None:
-    async def scenario(year: Year) -> None:
-        admin = classroom.admin
-        mia = classroom.students[0].person.number
-        await set_active(admin, person=mia, active=False)
-        await year.issue("A first attempt.")
-        await year.release()
-        await year.issue()
-        assert [sheet.term for sheet in await list_sheets_to_sign(year.tom, mia)] == [year.term]
-        card, _his = await year.release()
-        assert await list_sheets_to_sign(year.tom, mia) == []
-        await finish_year(admin, (await load_years(admin))[0].id)
-        await set_active(admin, person=year.tom.person.number, active=False)
-        with pytest.raises(CannotDecryptError):
-            await set_records_keeper(admin, person=admin.person.number)
-        assert (await load_transcript(admin, mia)).unreadable == [year.term.full_name]
+@async_test
+async def test_a_keeper_who_is_named_later_gets_a_leavers_transcript(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    year = await start_year(classroom)
+    admin = classroom.admin
+    mia = classroom.students[0].person.number
+    await set_active(admin, person=mia, active=False)
+    await year.issue("A first attempt.")
+    await year.release()
+    await year.issue()
+    assert [sheet.term for sheet in await list_sheets_to_sign(year.tom, mia)] == [year.term]
+    card, _his = await year.release()
+    assert await list_sheets_to_sign(year.tom, mia) == []
+    await finish_year(admin, (await load_years(admin))[0].id)
+    await set_active(admin, person=year.tom.person.number, active=False)
+    with pytest.raises(CannotDecryptError):
+        await set_records_keeper(admin, person=admin.person.number)
+    assert (await load_transcript(admin, mia)).unreadable == [year.term.full_name]
 
-        await set_records_keeper(admin, person=admin.person.number, recovery_key=kit_of(classroom))
-        assert (await load_transcript(admin, mia)).cards == [card]
-        assert (await load_transcript(classroom.instructor, mia)).cards == []
-        assert not await can_open_keys(admin, course=classroom.course)
-        await export_student_data(admin, student=mia, destination=tmp_path / "mia.zip")
-        with zipfile.ZipFile(tmp_path / "mia.zip") as archive:
-            assert any(name.endswith("report-card.pdf") for name in archive.namelist())
-            (name,) = (name for name in archive.namelist() if name.endswith("academic-transcript.pdf"))
-            text = " ".join(PdfReader(io.BytesIO(archive.read(name))).pages[0].extract_text().split())
-        for expected in ("Mia Larsen", "Testing", "90%", format_code(card.code)):
-            assert expected in text
+    await set_records_keeper(admin, person=admin.person.number, recovery_key=kit_of(classroom))
+    assert (await load_transcript(admin, mia)).cards == [card]
+    assert (await load_transcript(classroom.instructor, mia)).cards == []
+    assert not await can_open_keys(admin, course=classroom.course)
+    await export_student_data(admin, student=mia, destination=tmp_path / "mia.zip")
+    with zipfile.ZipFile(tmp_path / "mia.zip") as archive:
+        assert any(name.endswith("report-card.pdf") for name in archive.namelist())
+        (name,) = (name for name in archive.namelist() if name.endswith("academic-transcript.pdf"))
+        text = " ".join(PdfReader(io.BytesIO(archive.read(name))).pages[0].extract_text().split())
+    for expected in ("Mia Larsen", "Testing", "90%", format_code(card.code)):
+        assert expected in text
 
-        content = await erasure.find_personal_content(admin, person=mia)
-        await erasure.erase(admin, entries=content.own + content.published, reason="Asked", person=mia)
-        erased = await load_transcript(admin, mia)
-        assert (erased.cards, erased.unreadable) == ([], [])
-
-    play(classroom, scenario)
+    content = await erasure.find_personal_content(admin, person=mia)
+    await erasure.erase(admin, entries=content.own + content.published, reason="Asked", person=mia)
+    erased = await load_transcript(admin, mia)
+    assert (erased.cards, erased.unreadable) == ([], [])
 
 
 @async_test
@@ -131,60 +132,59 @@ async def test_corrected_days_read_back_as_they_were_entered(classroom: Classroo
     assert (await load_dated_members(omar, classroom.course))[0].days == [(first, left), (back, None)]
 
 
-def test_after_a_change_of_class_the_card_says_which_days_its_attendance_covers(classroom: Classroom) -> None:
-    async def scenario(year: Year) -> None:
-        admin = classroom.admin
-        omar = classroom.instructor
-        mia = classroom.students[0].person.number
-        today = await school_today(omar)
-        await mark_lesson(year.tom, year.group, LessonKey(today - timedelta(1)), {mia: Mark.ABSENT})
-        (old,) = await admin.query(list_cohorts)
-        await save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia])
-        group = await add_tutor_group(admin, omar, [mia], "8C")
-        await mark_lesson(omar, group, LessonKey(today), {mia: Mark.PRESENT})
+@async_test
+async def test_after_a_change_of_class_the_card_says_which_days_its_attendance_covers(
+    classroom: Classroom,
+) -> None:
+    year = await start_year(classroom)
+    admin = classroom.admin
+    omar = classroom.instructor
+    mia = classroom.students[0].person.number
+    today = await school_today(omar)
+    await mark_lesson(year.tom, year.group, LessonKey(today - timedelta(1)), {mia: Mark.ABSENT})
+    (old,) = await admin.query(list_cohorts)
+    await save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia])
+    group = await add_tutor_group(admin, omar, [mia], "8C")
+    await mark_lesson(omar, group, LessonKey(today), {mia: Mark.PRESENT})
 
-        assert "in another class: Mia Larsen" in (await year.cards(omar, group)).warning
-        assert (await year.cards()).warning == ""
-        (card,) = await release_all(omar, group, year.term)
-        page = PdfReader(io.BytesIO(await read_blob(omar, card.blob))).pages[0]
-        assert f"in this class only: {format_formal_date(today)} to" in " ".join(page.extract_text().split())
-
-    play(classroom, scenario)
-
-
-def test_the_key_has_the_courses_thresholds(classroom: Classroom) -> None:
-    async def scenario(year: Year) -> None:
-        await set_scheme(classroom, GradingScheme(scale=parse_scale("A 90\nB 0")))
-        await year.issue()
-        card, _his = await year.release()
-        page = PdfReader(io.BytesIO(await read_blob(year.tom, card.blob))).pages[0]
-        assert "A: from 90 · B: from 0" in " ".join(page.extract_text().split())
-
-    play(classroom, scenario)
+    assert "in another class: Mia Larsen" in (await year.cards(omar, group)).warning
+    assert (await year.cards()).warning == ""
+    (card,) = await release_all(omar, group, year.term)
+    page = PdfReader(io.BytesIO(await read_blob(omar, card.blob))).pages[0]
+    assert f"in this class only: {format_formal_date(today)} to" in " ".join(page.extract_text().split())
 
 
-def test_a_term_in_another_class_is_shown_if_the_signer_can_read_it(classroom: Classroom) -> None:
-    async def scenario(year: Year) -> None:
-        admin = classroom.admin
-        mia = classroom.students[0].person.number
-        await year.issue()
-        today = await school_today(admin)
-        spring = replace(year.terms[1], first=today.toordinal() - 5)
-        await save_terms(
-            admin, [replace(year.term, last=spring.first - 1), spring, year.terms[2]], loaded=year.terms
-        )
-        (old,) = await admin.query(list_cohorts)
-        await correct_dates(admin, days=[(year.term.first_day, None)], owner=old.cohort, student=mia)
-        await save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia])
-        ana = await add_instructor(classroom, "Ana")
-        group = await add_tutor_group(admin, ana, [mia], "8C")
-        await set_records_keeper(admin, person=admin.person.number, recovery_key=kit_of(classroom))
+@async_test
+async def test_the_key_has_the_courses_thresholds(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    await set_scheme(classroom, GradingScheme(scale=parse_scale("A 90\nB 0")))
+    await year.issue()
+    card, _his = await year.release()
+    page = PdfReader(io.BytesIO(await read_blob(year.tom, card.blob))).pages[0]
+    assert "A: from 90 · B: from 0" in " ".join(page.extract_text().split())
 
-        for signer, reader, mark in ((admin, ana, 9000), (ana, admin, None)):
-            (card,) = await release_all(signer, group, spring, {classroom.students[0]: signer.person.name})
-            assert [subject.marks.terms[0].value for subject in card.text.subjects] == [mark]
-            sheet = await load_card_sheet(reader, course=group, term=spring)
-            assert sheet.state(sheet.lines[0]) is CardState.RELEASED
-            assert ("Mia Larsen" in sheet.describe_unreadable_terms(sheet.lines)) == (reader is ana)
 
-    play(classroom, scenario)
+@async_test
+async def test_a_term_in_another_class_is_shown_if_the_signer_can_read_it(classroom: Classroom) -> None:
+    year = await start_year(classroom)
+    admin = classroom.admin
+    mia = classroom.students[0].person.number
+    await year.issue()
+    today = await school_today(admin)
+    spring = replace(year.terms[1], first=today.toordinal() - 5)
+    await save_terms(
+        admin, [replace(year.term, last=spring.first - 1), spring, year.terms[2]], loaded=year.terms
+    )
+    (old,) = await admin.query(list_cohorts)
+    await correct_dates(admin, days=[(year.term.first_day, None)], owner=old.cohort, student=mia)
+    await save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia])
+    ana = await add_instructor(classroom, "Ana")
+    group = await add_tutor_group(admin, ana, [mia], "8C")
+    await set_records_keeper(admin, person=admin.person.number, recovery_key=kit_of(classroom))
+
+    for signer, reader, mark in ((admin, ana, 9000), (ana, admin, None)):
+        (card,) = await release_all(signer, group, spring, {classroom.students[0]: signer.person.name})
+        assert [subject.marks.terms[0].value for subject in card.text.subjects] == [mark]
+        sheet = await load_card_sheet(reader, course=group, term=spring)
+        assert sheet.state(sheet.lines[0]) is CardState.RELEASED
+        assert ("Mia Larsen" in sheet.describe_unreadable_terms(sheet.lines)) == (reader is ana)

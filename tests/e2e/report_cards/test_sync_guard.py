@@ -1,6 +1,5 @@
 """Nothing is issued, signed or closed from grades that the app knows to be out of date."""
 
-import asyncio
 from dataclasses import replace
 from unittest.mock import patch
 
@@ -27,7 +26,7 @@ from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.client.report_cards.sample_cards import FRANCE
 from tests.e2e.lab import Classroom, sign_in
-from tests.e2e.laptop import add_laptop
+from tests.e2e.laptop import Laptop
 from tests.e2e.report_cards.marked_class import marked_class
 from tests.e2e.report_cards.year import start_year
 from tests.support.async_tests import async_test
@@ -37,128 +36,120 @@ from tests.support.grades.rollover import reach_last_day
 from tests.support.paper.script_grading import grade
 
 
-def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        year = await start_year(classroom)
-        mia = classroom.students[0]
-        await laptop.leave()
-        omar = await laptop.restart_offline()
-        tom, ines = [await sign_in(classroom.school, name, laptop.node) for name in ("tom", "ines")]
-        cards = await year.cards(tom)
-        with pytest.raises(InvalidInputError, match="unavailable"):
-            await signing.sign_cards(tom, cards, cards.lines)
-        for comment in ("Good.", "Very good."):
-            await issue_all(omar, classroom.course, year.term, {mia: ReportText("", comment)})
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await issue_all(omar, classroom.course, year.terms[1])
-        with pytest.raises(InvalidInputError, match="another user's work"):
-            await require_synced(tom, [classroom.course], issued_term_id=year.term.id)
+@async_test
+async def test_a_waiting_mark_stops_everyone_on_that_computer(classroom: Classroom, laptop: Laptop) -> None:
+    year = await start_year(classroom)
+    mia = classroom.students[0]
+    await laptop.leave()
+    omar = await laptop.restart_offline()
+    tom, ines = [await sign_in(classroom.school, name, laptop.node) for name in ("tom", "ines")]
+    cards = await year.cards(tom)
+    with pytest.raises(InvalidInputError, match="unavailable"):
+        await signing.sign_cards(tom, cards, cards.lines)
+    for comment in ("Good.", "Very good."):
+        await issue_all(omar, classroom.course, year.term, {mia: ReportText("", comment)})
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await issue_all(omar, classroom.course, year.terms[1])
+    with pytest.raises(InvalidInputError, match="another user's work"):
+        await require_synced(tom, [classroom.course], issued_term_id=year.term.id)
 
-        await grade(omar, classroom.assignment, mia.person.number, 2000)
-        sheet = await year.grades(omar)
-        book = await load_gradebook(omar, course=classroom.course)
-        with pytest.raises(InvalidInputError, match=r"1 change .* waiting to sync"):
-            await issuing.issue_reports(omar, sheet, sheet.lines)
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await create_report(omar, book, book.lines[0])
-        with pytest.raises(InvalidInputError, match="another user's work"):
-            await signing.sign_cards(tom, cards, cards.lines)
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await close_terms(ines, [year.term])
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await finish_year(ines, (await load_years(ines))[0].id)
-        await require_synced(tom, [year.group])
+    await grade(omar, classroom.assignment, mia.person.number, 2000)
+    sheet = await year.grades(omar)
+    book = await load_gradebook(omar, course=classroom.course)
+    with pytest.raises(InvalidInputError, match=r"1 change .* waiting to sync"):
+        await issuing.issue_reports(omar, sheet, sheet.lines)
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await create_report(omar, book, book.lines[0])
+    with pytest.raises(InvalidInputError, match="another user's work"):
+        await signing.sign_cards(tom, cards, cards.lines)
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await close_terms(ines, [year.term])
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await finish_year(ines, (await load_years(ines))[0].id)
+    await require_synced(tom, [year.group])
 
-        await laptop.sync()
-        await require_synced(omar)
-        (work,) = await load_unresolved(omar, year.term)
-        assert (work.name, work.remedy) == (mia.person.name, "Release the grade.")
-        assert await load_unresolved(tom, year.term) == []
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
+    await laptop.sync()
+    await require_synced(omar)
+    (work,) = await load_unresolved(omar, year.term)
+    assert (work.name, work.remedy) == (mia.person.name, "Release the grade.")
+    assert await load_unresolved(tom, year.term) == []
 
 
-def test_a_waiting_resit_stops_its_students_transcript_and_signed_card(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        form = await marked_class(classroom, FRANCE, "Ann Bo", "Maths")
-        await form.issue(0, Maths="6 12")
-        cards = await form.cards(0)
-        await signing.sign_cards(form.teacher, cards, cards.lines)
-        await close_terms(classroom.admin, form.terms[:1])
-        await laptop.leave()
-        form.teacher = await laptop.restart_offline()
-        await grade(form.teacher, classroom.assignment, classroom.students[0].person.number, 2000)
+@async_test
+async def test_a_waiting_resit_stops_its_students_transcript_and_signed_card(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    form = await marked_class(classroom, FRANCE, "Ann Bo", "Maths")
+    await form.issue(0, Maths="6 12")
+    cards = await form.cards(0)
+    await signing.sign_cards(form.teacher, cards, cards.lines)
+    await close_terms(classroom.admin, form.terms[:1])
+    await laptop.leave()
+    form.teacher = await laptop.restart_offline()
+    await grade(form.teacher, classroom.assignment, classroom.students[0].person.number, 2000)
+    await form.transcript()
+
+    await form.resit(0, "Maths", "14")
+
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await form.transcript()
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
+        await form.sign(0)
+    cards = await form.cards(0)
+    assert (await signing.sign_cards(form.teacher, cards, cards.lines[1:])).cards
+
+    await laptop.sync()
+    await form.sign(0)
+    assert "14/20" in await form.transcript()
+
+    await laptop.leave()
+    form.teacher = await laptop.restart_offline()
+    await form.withdraw(0, "Maths")
+    with pytest.raises(InvalidInputError, match="waiting to sync"):
         await form.transcript()
 
-        await form.resit(0, "Maths", "14")
 
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await form.transcript()
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await form.sign(0)
-        cards = await form.cards(0)
-        assert (await signing.sign_cards(form.teacher, cards, cards.lines[1:])).cards
-
-        await laptop.sync()
-        await form.sign(0)
-        assert "14/20" in await form.transcript()
-
-        await laptop.leave()
-        form.teacher = await laptop.restart_offline()
-        await form.withdraw(0, "Maths")
-        with pytest.raises(InvalidInputError, match="waiting to sync"):
-            await form.transcript()
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
-
-
-def test_planning_stops_nothing_but_unpublishing_does(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        await laptop.leave()
-        omar = await laptop.restart_offline()
-        (row,) = await omar.query(get_assignment, classroom.assignment)
-        await drafts.save_draft(omar, course=row.course, content=row.content)
-        await save_record(omar, BankBatch(), course=row.course, slot=1)
-        await omar.send(DraftDelete(1), label="Delete a draft")
-        await require_synced(omar)
-        await drafts.unpublish(omar, course=row.course, item_id=row.assignment, content=row.content)
-        with pytest.raises(InvalidInputError, match="1 change"):
-            await require_synced(omar, [row.course])
+@async_test
+async def test_planning_stops_nothing_but_unpublishing_does(classroom: Classroom, laptop: Laptop) -> None:
+    await laptop.leave()
+    omar = await laptop.restart_offline()
+    (row,) = await omar.query(get_assignment, classroom.assignment)
+    await drafts.save_draft(omar, course=row.course, content=row.content)
+    await save_record(omar, BankBatch(), course=row.course, slot=1)
+    await omar.send(DraftDelete(1), label="Delete a draft")
+    await require_synced(omar)
+    await drafts.unpublish(omar, course=row.course, item_id=row.assignment, content=row.content)
+    with pytest.raises(InvalidInputError, match="1 change"):
+        await require_synced(omar, [row.course])
+    await require_synced(omar, [])
+    await omar.send(CohortDelete(1), label="A change that names no course")
+    with pytest.raises(InvalidInputError, match="names no course"):
         await require_synced(omar, [])
-        await omar.send(CohortDelete(1), label="A change that names no course")
-        with pytest.raises(InvalidInputError, match="names no course"):
-            await require_synced(omar, [])
-
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
 
 
-def test_with_a_quorum_the_guard_waits_for_one_commit_timeout(classroom: Classroom) -> None:
-    async def scenario() -> None:
-        await laptop.leave()
-        omar = await laptop.restart_offline()
-        await issuing.set_coefficient(omar, course=classroom.course, coefficient=200)
-        offline = await omar.status()
-        online = structs.replace(offline, quorum=True)
-        for status, commit_s in ((offline, 3600), (online, 0)):
-            with (
-                patch.object(omar, "status", side_effect=[status] * 2),
-                patch.object(omar.link, "timeouts", replace(omar.link.timeouts, commit_s=commit_s)),
-                pytest.raises(InvalidInputError, match="waiting to sync"),
-            ):
-                await require_synced(omar)
-
-        async def reconnect() -> object:
-            await laptop.sync()
-            return online
-
-        with patch.object(omar, "status", reconnect):
+@async_test
+async def test_with_a_quorum_the_guard_waits_for_one_commit_timeout(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    await laptop.leave()
+    omar = await laptop.restart_offline()
+    await issuing.set_coefficient(omar, course=classroom.course, coefficient=200)
+    offline = await omar.status()
+    online = structs.replace(offline, quorum=True)
+    for status, commit_s in ((offline, 3600), (online, 0)):
+        with (
+            patch.object(omar, "status", side_effect=[status] * 2),
+            patch.object(omar.link, "timeouts", replace(omar.link.timeouts, commit_s=commit_s)),
+            pytest.raises(InvalidInputError, match="waiting to sync"),
+        ):
             await require_synced(omar)
 
-    with add_laptop(classroom) as laptop:
-        asyncio.run(scenario())
+    async def reconnect() -> object:
+        await laptop.sync()
+        return online
+
+    with patch.object(omar, "status", reconnect):
+        await require_synced(omar)
 
 
 @async_test

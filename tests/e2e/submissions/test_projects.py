@@ -26,34 +26,31 @@ def read_tree(root: Path) -> dict[Path, bytes]:
     return {path.relative_to(root): path.read_bytes() for path in root.rglob("*") if path.is_file()}
 
 
-def test_a_project_of_2000_files_is_submitted_verified_and_saved(
+@async_test
+async def test_a_project_of_2000_files_is_submitted_verified_and_saved(
     classroom: Classroom, tmp_path: Path
 ) -> None:
     # 1,000,000 bytes of content, so that the file list crosses a chunk boundary.
     project = write_tree(tmp_path / "game", {f"part{n % 40}/file{n}.py": f"{n:500}" for n in range(2000)})
     student, assignment, saved = classroom.students[0], classroom.assignment, tmp_path / "receipt.pdf"
-
-    async def run() -> Path:
-        await submit_file(student, assignment, project)
-        (version,) = (await load_assignment_details(student, assignment=assignment)).versions
-        receipt = await receipts.load_receipt(student, version=version)
-        saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
-        assert (await submit.prepare_submission(student, assignment=assignment, paths=[project])).is_unchanged
-        entries = (await my_submissions.load_submission_history(student)).entries
-        await my_submissions.export_history_csv(student, entries=entries, destination=tmp_path / "list.csv")
-        grading_list = await load_grading_list(classroom.instructor, assignment=assignment)
-        assert len(grading_list.files[version.submission]) == 2000
-        return (
-            await bulk_download.download_submissions(
-                classroom.instructor, assignment=assignment, folder=tmp_path
-            )
-        ).folder
-
-    (copy,) = asyncio.run(run()).glob("*/game")
+    await submit_file(student, assignment, project)
+    (version,) = (await load_assignment_details(student, assignment=assignment)).versions
+    receipt = await receipts.load_receipt(student, version=version)
+    saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
+    assert (await submit.prepare_submission(student, assignment=assignment, paths=[project])).is_unchanged
+    entries = (await my_submissions.load_submission_history(student)).entries
+    await my_submissions.export_history_csv(student, entries=entries, destination=tmp_path / "list.csv")
+    grading_list = await load_grading_list(classroom.instructor, assignment=assignment)
+    assert len(grading_list.files[version.submission]) == 2000
+    download = await bulk_download.download_submissions(
+        classroom.instructor, assignment=assignment, folder=tmp_path
+    )
+    (copy,) = download.folder.glob("*/game")
     assert read_tree(copy) == read_tree(project)
     assert (tmp_path / "list.csv").read_bytes().count(b".py") == 2000
     last, data = project / "part9" / "file969.py", classroom.school.nodes[0].data
-    assert verify.main([str(saved), "--file", str(last), "--data", str(data)]) == verify.EXIT_VALID
+    arguments = [str(saved), "--file", str(last), "--data", str(data)]
+    assert await asyncio.to_thread(verify.main, arguments) == verify.EXIT_VALID
 
 
 @async_test
@@ -127,19 +124,18 @@ async def test_project_settings_are_not_reported_as_duplicates(classroom: Classr
     assert DuplicateIndex(grading_list, unpacked).find_duplicates(grading_list.rows[0]) == ()
 
 
-def test_starter_files_keep_empty_folders_and_executable_bits(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_starter_files_keep_empty_folders_and_executable_bits(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     starter = write_tree(tmp_path / "lab", "main.py check.sh Helper.class .git/HEAD")
     (starter / "results" / "plots").mkdir(parents=True)
     (starter / "check.sh").chmod(0o755)
-
-    async def run() -> Path:
-        assignment = await new_assignment(classroom, paths=[starter])
-        workspace = Workspace(classroom.students[0], await get_assignment(classroom.instructor, assignment))
-        await workspace.open()
-        assert "lab/Helper.class" in workspace.listing.files
-        return workspace.folder.path / "lab"
-
-    copy = asyncio.run(run())
+    assignment = await new_assignment(classroom, paths=[starter])
+    workspace = Workspace(classroom.students[0], await get_assignment(classroom.instructor, assignment))
+    await workspace.open()
+    assert "lab/Helper.class" in workspace.listing.files
+    copy = workspace.folder.path / "lab"
     assert {path.name for path in copy.iterdir()} == {"main.py", "check.sh", "Helper.class", "results"}
     assert (copy / "results" / "plots").is_dir()
     if os.name == "posix":

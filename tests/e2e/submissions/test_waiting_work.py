@@ -242,49 +242,47 @@ async def delayed_until_after(
         yield
 
 
-def test_work_for_an_unpublished_assignment_survives_a_restore_but_not_a_course_copy(
+@async_test
+async def test_work_for_an_unpublished_assignment_survives_a_restore_but_not_a_course_copy(
     classroom: Classroom, essay: Path, new_node: NewNode, tmp_path: Path
 ) -> None:
     async def unpublish() -> None:
         plan = await load_plan(classroom.instructor, classroom.course)
         await unpublish_item(classroom.instructor, plan, plan.items[0])
 
-    async def run() -> None:
-        mia = classroom.students[0]
-        title = (await course.get_assignment(mia, classroom.assignment)).content.title
-        async with delayed_until_after(mia, unpublish):
-            await submit_file(mia, classroom.assignment, essay)
-        (share := tmp_path / "share").mkdir()
-        await back_up(classroom.admin, share)
-        node = new_node("N")
-        await node.restart()
-        await restore_school(
-            node.link,
-            backup=next(share.glob("*/*.list")),
-            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
-            username="ines",
-            passphrase=classroom.passphrase("ines"),
-        )
-        staff = await sign_in(classroom.school, "omar", node)
-        mia = await sign_in(classroom.school, "mia", node)
-        (own,) = await rejections.load_author_notices(mia)
-        assert title in own.heading
-        assert "had been unpublished" in own.text
-        assert "publish the assignment again" in (await rejections.load_staff_notices(staff))[0].text
+    mia = classroom.students[0]
+    title = (await course.get_assignment(mia, classroom.assignment)).content.title
+    async with delayed_until_after(mia, unpublish):
+        await submit_file(mia, classroom.assignment, essay)
+    (share := tmp_path / "share").mkdir()
+    await back_up(classroom.admin, share)
+    node = new_node("N")
+    await node.restart()
+    await restore_school(
+        node.link,
+        backup=next(share.glob("*/*.list")),
+        recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+        username="ines",
+        passphrase=classroom.passphrase("ines"),
+    )
+    staff = await sign_in(classroom.school, "omar", node)
+    mia = await sign_in(classroom.school, "mia", node)
+    (own,) = await rejections.load_author_notices(mia)
+    assert title in own.heading
+    assert "had been unpublished" in own.text
+    assert "publish the assignment again" in (await rejections.load_staff_notices(staff))[0].text
 
-        plan = await load_plan(staff, classroom.course)
-        await publish_items(staff, plan, plan.items)
-        preview = await copy.preview_copy(staff, course=classroom.course, days=0, setup_ms=None)
-        await copy.copy_course(staff, plan=preview, content=COURSE)
-        (notice,) = await rejections.load_staff_notices(staff)
-        assert notice.row.course == classroom.course
-        row = await held_row(staff, notice.row.assignment, mia)
-        assert await read_as_staff(staff, row) == ESSAY
-        await accept_held_submission(staff, row)
-        (version,) = (await load_assignment_details(mia, assignment=row.assignment)).versions
-        assert await read_single_file(await submit.open_own_submission(mia, version=version)) == ESSAY
-
-    asyncio.run(run())
+    plan = await load_plan(staff, classroom.course)
+    await publish_items(staff, plan, plan.items)
+    preview = await copy.preview_copy(staff, course=classroom.course, days=0, setup_ms=None)
+    await copy.copy_course(staff, plan=preview, content=COURSE)
+    (notice,) = await rejections.load_staff_notices(staff)
+    assert notice.row.course == classroom.course
+    row = await held_row(staff, notice.row.assignment, mia)
+    assert await read_as_staff(staff, row) == ESSAY
+    await accept_held_submission(staff, row)
+    (version,) = (await load_assignment_details(mia, assignment=row.assignment)).versions
+    assert await read_single_file(await submit.open_own_submission(mia, version=version)) == ESSAY
 
 
 @async_test
@@ -398,30 +396,28 @@ async def test_work_that_only_another_computer_delivers(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_erased", [False, True], ids=["archived", "erased"])
-def test_work_that_waited_at_the_gateway(lab: Classroom, essay: Path, is_erased: bool) -> None:
-    async def run() -> None:
-        a, b, gateway = lab.school.nodes
-        (at_home,) = lab.students
-        await designate_gateway(lab.admin, at_home)
-        a.kill()
-        b.kill()
-        item = await submit_from_home(at_home, lab.assignment, essay)
-        secrets = await traces(at_home, item)
-        gateway.kill()
-        await restart(a, b)
-        mia = await sign_in(lab.school, at_home.person.username, a)
-        if is_erased:
-            await erase(lab, mia)
-        else:
-            await archive_assignment(lab.instructor, assignment=lab.assignment)
-        await restart(gateway)
+@async_test
+async def test_work_that_waited_at_the_gateway(lab: Classroom, essay: Path, is_erased: bool) -> None:
+    a, b, gateway = lab.school.nodes
+    (at_home,) = lab.students
+    await designate_gateway(lab.admin, at_home)
+    a.kill()
+    b.kill()
+    item = await submit_from_home(at_home, lab.assignment, essay)
+    secrets = await traces(at_home, item)
+    gateway.kill()
+    await restart(a, b)
+    mia = await sign_in(lab.school, at_home.person.username, a)
+    if is_erased:
+        await erase(lab, mia)
+    else:
+        await archive_assignment(lab.instructor, assignment=lab.assignment)
+    await restart(gateway)
 
-        if is_erased:
-            await assert_erased(lab, mia, item, secrets, a, b, gateway)
-            return
-        (version,) = (await held_row(lab.instructor, lab.assignment, mia)).versions
-        assert version.committed is not None, "it keeps the time of its arrival at the gateway"
-        await eventually(lambda: has_blob(a, version.manifest) and has_blob(b, version.manifest))
-        assert await inbox_titles(mia, InboxKind.REJECTED) == ["Your submission was rejected"]
-
-    asyncio.run(run())
+    if is_erased:
+        await assert_erased(lab, mia, item, secrets, a, b, gateway)
+        return
+    (version,) = (await held_row(lab.instructor, lab.assignment, mia)).versions
+    assert version.committed is not None, "it keeps the time of its arrival at the gateway"
+    await eventually(lambda: has_blob(a, version.manifest) and has_blob(b, version.manifest))
+    assert await inbox_titles(mia, InboxKind.REJECTED) == ["Your submission was rejected"]

@@ -1,6 +1,5 @@
 """A correction of a practice quiz's key reaches students, and lasts as long as the quiz does."""
 
-import asyncio
 from contextlib import closing
 from pathlib import Path
 
@@ -67,11 +66,11 @@ async def stored_keys(session: Session, course: int) -> list[RecordRow]:
     return await session.query(list_records, PracticeKey.TYPE, 0, course, None, None, None, True)
 
 
-def test_correction_is_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_correction_is_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def run() -> None:
+    with closing(machine):
         await publish_corrected(classroom)
         await back_up(classroom.admin, share)
         await machine.restart()
@@ -81,9 +80,6 @@ def test_correction_is_restored_from_a_backup(classroom: Classroom, tmp_path: Pa
             machine.link, username="mia", passphrase=classroom.passphrase("mia"), user_data=machine.user_data
         )
         assert await practice_items(mia, classroom.course) == [CORRECTED]
-
-    with closing(machine):
-        asyncio.run(run())
 
 
 @async_test

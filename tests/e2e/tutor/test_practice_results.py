@@ -234,11 +234,11 @@ async def test_results_are_not_copied_with_the_course_and_are_erased_with_the_st
     assert (own.skills, own.problems) == ((), ())
 
 
-def test_results_are_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
+@async_test
+async def test_results_are_restored_from_a_backup(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
     (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
-
-    async def run() -> None:
+    with closing(machine):
         await miss_fractions(classroom)
         await back_up(classroom.admin, share)
         await machine.restart()
@@ -248,9 +248,6 @@ def test_results_are_restored_from_a_backup(classroom: Classroom, tmp_path: Path
             machine.link, username="mia", passphrase=classroom.passphrase("mia"), user_data=machine.user_data
         )
         assert await due_skills(mia, 2) == ["Fractions"]
-
-    with closing(machine):
-        asyncio.run(run())
 
 
 @async_test

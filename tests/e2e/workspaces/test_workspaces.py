@@ -259,7 +259,8 @@ async def test_homework_comes_back_without_overwriting_work_done_since(computers
         await import_export.import_workspace(workspace, stick.parent)
 
 
-def test_starter_zips_are_unpacked_without_being_stored_again(computers: Computers) -> None:
+@async_test
+async def test_starter_zips_are_unpacked_without_being_stored_again(computers: Computers) -> None:
     archives = {
         "a.zip": {"main.py": "start " * 50, "lib/__init__.py": "", "out/": "", "__MACOSX/._main.py": "x"},
         "b.zip": {"main.py": "other"},
@@ -269,24 +270,20 @@ def test_starter_zips_are_unpacked_without_being_stored_again(computers: Compute
         with zipfile.ZipFile(computers.folder / name, "w", zipfile.ZIP_DEFLATED) as archive:
             for member, text in members.items():
                 archive.writestr(member, text)
-
-    async def run() -> None:
-        paths = [computers.folder / name for name in archives]
-        computers.assignment = await new_assignment(computers.room, paths=paths)
-        first = await computers.open("1")
-        (first.folder.path / "c.zip").unlink()
-        assert contents(first) == {"main.py": "start " * 50, "lib/__init__.py": "", "b/main.py": "other"}
-        assert (first.folder.path / "out").is_dir()
-        assert first.state.blobs == {}
-        await save(first, {"main.py": "mine"})
-        assert contents(await computers.open("2")) == contents(first)
-        assert (await import_export.prepare_workspace_submission(first)).unmodified_starter_files == (
-            "b/main.py",
-        )
-        collected = (await computers.preview()).files[0]
-        assert await storage.read_file(computers.room.instructor, collected) == b"other"
-
-    asyncio.run(run())
+    paths = [computers.folder / name for name in archives]
+    computers.assignment = await new_assignment(computers.room, paths=paths)
+    first = await computers.open("1")
+    (first.folder.path / "c.zip").unlink()
+    assert contents(first) == {"main.py": "start " * 50, "lib/__init__.py": "", "b/main.py": "other"}
+    assert (first.folder.path / "out").is_dir()
+    assert first.state.blobs == {}
+    await save(first, {"main.py": "mine"})
+    assert contents(await computers.open("2")) == contents(first)
+    assert (await import_export.prepare_workspace_submission(first)).unmodified_starter_files == (
+        "b/main.py",
+    )
+    collected = (await computers.preview()).files[0]
+    assert await storage.read_file(computers.room.instructor, collected) == b"other"
 
 
 @async_test

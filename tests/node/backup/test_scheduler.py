@@ -110,23 +110,21 @@ def stub_subprocess(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
     monkeypatch.setattr(jobs, "subprocess_command", lambda *args: [sys.executable, "-c", code])
 
 
-def run_job() -> object:
-    async def run() -> object:
-        return await BackupJob("backup", []).run()
-
-    return asyncio.run(run())
+async def run_job() -> object:
+    return await BackupJob("backup", []).run()
 
 
-def test_job_returns_subprocess_result_or_error(monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_job_returns_subprocess_result_or_error(monkeypatch: pytest.MonkeyPatch) -> None:
     stub_subprocess(monkeypatch, 'print(\'{"done": 1, "total": 2}\\nnonsense\\n{"result": 7}\')')
-    assert run_job() == 7
+    assert await run_job() == 7
     stub_subprocess(monkeypatch, 'print(\'{"error": ["backup_full", "It is full."]}\')')
     with pytest.raises(BackupJobError, match="It is full") as caught:
-        run_job()
+        await run_job()
     assert caught.value.code == "backup_full"
     stub_subprocess(monkeypatch, "raise SystemExit(3)")
     with pytest.raises(BackupJobError, match="stopped unexpectedly"):
-        run_job()
+        await run_job()
 
 
 @async_test
@@ -181,12 +179,13 @@ def test_removed_machine_stops_making_backups(tmp_path: Path) -> None:
     assert (scheduler.running, len(alarms)) == (None, 0)
 
 
-def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) -> None:
+@async_test
+async def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) -> None:
     now = int(time.time() * 1000)
     folder = f"{tmp_path.anchor}share"
     listed = [SimpleNamespace(problem="")]
 
-    def findings(missing: int, *, is_on_own_disk: bool = False) -> list[str]:
+    async def findings(missing: int, *, is_on_own_disk: bool = False) -> list[str]:
         plans.save(
             tmp_path,
             BackupPlan(
@@ -203,14 +202,16 @@ def test_doctor_warns_of_incomplete_or_same_disk_backup(tmp_path: Path) -> None:
             return listed if isinstance(request, ListBackups) else make_scheduler(tmp_path, now).state()
 
         link: Any = SimpleNamespace(data_dir=tmp_path, call=call)
-        return [f"{finding.state}: {finding.what}" for finding in asyncio.run(node_checks.check_backup(link))]
+        return [f"{finding.state}: {finding.what}" for finding in await node_checks.check_backup(link)]
 
     age = "The last backup is 0 days old."
-    assert findings(0) == [f"ok: {age}"]
-    assert findings(2) == [f"note: {age} 2 files are missing from it."]
-    assert findings(0, is_on_own_disk=True) == [f"note: {age} It is on the same disk as the original data."]
+    assert await findings(0) == [f"ok: {age}"]
+    assert await findings(2) == [f"note: {age} 2 files are missing from it."]
+    assert await findings(0, is_on_own_disk=True) == [
+        f"note: {age} It is on the same disk as the original data."
+    ]
     listed.clear()
-    assert findings(0) == ["fault: The backup folder has no usable backup."]
+    assert await findings(0) == ["fault: The backup folder has no usable backup."]
 
 
 @async_test
@@ -225,27 +226,23 @@ async def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_pa
     assert finding.what == "No computer has reported a backup in the last two days."
 
 
-def test_missed_backup_runs_at_next_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@async_test
+async def test_missed_backup_runs_at_next_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     stub_subprocess(monkeypatch, f"print({msgspec.json.encode({'result': backup_at(at(9))}).decode()!r})")
     plans.save(tmp_path, BackupPlan(SHARE, 2, 3, completed=backup_at(at(2, day=12))))
-
-    async def run() -> BackupScheduler:
-        alarms = AlarmRegistry()
-        scheduler = make_scheduler(tmp_path, at(9), alarms)
-        scheduler.tick()
-        assert "two days" in alarms[Alarm.BACKUP_OVERDUE].message
-        with pytest.raises(NodeError, match="in progress"):
-            scheduler.start_backup()
-        assert scheduler.state().running is not None
-        async with asyncio.timeout(120):
-            await scheduler.wait_idle()
-        scheduler.tick()
-        assert Alarm.BACKUP_OVERDUE not in alarms
-        assert scheduler.state().running is None, "the next one is due the next night"
-        await scheduler.close()
-        return scheduler
-
-    scheduler = asyncio.run(run())
+    alarms = AlarmRegistry()
+    scheduler = make_scheduler(tmp_path, at(9), alarms)
+    scheduler.tick()
+    assert "two days" in alarms[Alarm.BACKUP_OVERDUE].message
+    with pytest.raises(NodeError, match="in progress"):
+        scheduler.start_backup()
+    assert scheduler.state().running is not None
+    async with asyncio.timeout(120):
+        await scheduler.wait_idle()
+    scheduler.tick()
+    assert Alarm.BACKUP_OVERDUE not in alarms
+    assert scheduler.state().running is None, "the next one is due the next night"
+    await scheduler.close()
     assert scheduler.plan.completed == backup_at(at(9))
     assert plans.load(tmp_path) == scheduler.plan
 

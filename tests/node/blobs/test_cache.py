@@ -1,6 +1,5 @@
 """The cache of a workstation evicts only what storage nodes hold."""
 
-import asyncio
 import random
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -18,7 +17,9 @@ from lms_desktop.protocol.peers import VerifyBlob
 from lms_desktop.trust.manifest import chunk_hash
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
 from tests.node.blobs.files import LARGE, store_blob, temporary_store
-from tests.node.blobs.scenarios import run
+from tests.support.async_tests import async_test
+
+pytestmark = pytest.mark.timeout(120)
 
 FILES = [random.Random(number).randbytes(LARGE) for number in range(4)]
 
@@ -85,68 +86,61 @@ async def workstation(folder: Path) -> AsyncIterator[Workstation]:
         yield Workstation(store, BlobCache(store, machine.transport, policy), policy, storage, storage_policy)
 
 
-def test_most_useful_files_stay_within_the_limit(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with workstation(tmp_path) as machine:
-            machine.policy.in_use, machine.policy.limit = machine.policy.blobs[1:], 2.5 * LARGE
-            await machine.cache.trim()
-            assert machine.held() == [1, 2]
-            assert machine.cache.wanted() == machine.policy.blobs[1:3], "nothing is fetched again"
-
-    run(scenario())
+@async_test
+async def test_most_useful_files_stay_within_the_limit(tmp_path: Path) -> None:
+    async with workstation(tmp_path) as machine:
+        machine.policy.in_use, machine.policy.limit = machine.policy.blobs[1:], 2.5 * LARGE
+        await machine.cache.trim()
+        assert machine.held() == [1, 2]
+        assert machine.cache.wanted() == machine.policy.blobs[1:3], "nothing is fetched again"
 
 
-def test_file_stays_if_a_copy_is_lost_or_corrupt_or_unsent_work_shares_it(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with workstation(tmp_path) as machine:
-            chunk_path(tmp_path / "1/blobs", chunk_hash(FILES[0])).unlink()
-            chunk_path(tmp_path / "2/blobs", chunk_hash(FILES[1])).write_bytes(bytes(LARGE))
-            machine.policy.unsent = {store_blob(machine.store, FILES[2] + b"more", LARGE)[0]}
-            await machine.cache.trim()
-            assert machine.held() == [0, 1, 2]
-
-    run(scenario())
+@async_test
+async def test_file_stays_if_a_copy_is_lost_or_corrupt_or_unsent_work_shares_it(tmp_path: Path) -> None:
+    async with workstation(tmp_path) as machine:
+        chunk_path(tmp_path / "1/blobs", chunk_hash(FILES[0])).unlink()
+        chunk_path(tmp_path / "2/blobs", chunk_hash(FILES[1])).write_bytes(bytes(LARGE))
+        machine.policy.unsent = {store_blob(machine.store, FILES[2] + b"more", LARGE)[0]}
+        await machine.cache.trim()
+        assert machine.held() == [0, 1, 2]
 
 
 @pytest.mark.parametrize("reason", ["recovering", "storage recovering", "storage off", "promoted meanwhile"])
-def test_nothing_is_evicted(tmp_path: Path, reason: str) -> None:
-    async def scenario() -> None:
-        async with workstation(tmp_path) as machine:
+@async_test
+async def test_nothing_is_evicted(tmp_path: Path, reason: str) -> None:
+    async with workstation(tmp_path) as machine:
 
-            def promote(*_: object) -> bool:
-                machine.policy.is_storage = True
-                return True
+        def promote(*_: object) -> bool:
+            machine.policy.is_storage = True
+            return True
 
-            machine.policy.settled = reason != "recovering"
-            machine.storage_policy.settled = reason != "storage recovering"
-            if reason == "storage off":
-                machine.policy.storage = (1, 9)
-            if reason == "promoted meanwhile":
-                machine.storage[0].transport.on_request(VerifyBlob, promote)
-            await machine.cache.trim()
-            assert machine.held() == [0, 1, 2, 3]
-
-    run(scenario())
+        machine.policy.settled = reason != "recovering"
+        machine.storage_policy.settled = reason != "storage recovering"
+        if reason == "storage off":
+            machine.policy.storage = (1, 9)
+        if reason == "promoted meanwhile":
+            machine.storage[0].transport.on_request(VerifyBlob, promote)
+        await machine.cache.trim()
+        assert machine.held() == [0, 1, 2, 3]
 
 
-def test_work_displaces_even_files_in_use(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with workstation(tmp_path) as machine:
-            machine.policy.in_use, machine.policy.limit = machine.policy.blobs, 10 * LARGE
-            work = random.Random(9).randbytes(9 * LARGE)
-            name, _ = await machine.cache.write(lambda: store_blob(machine.store, work, LARGE))
-            with pytest.raises(DiskFullError):
-                await machine.cache.write(lambda: store_blob(machine.store, bytes(LARGE), LARGE))
-            assert machine.store.complete_blobs([name]) == {name}
-            assert not machine.cache.wanted()
-
-    run(scenario())
+@async_test
+async def test_work_displaces_even_files_in_use(tmp_path: Path) -> None:
+    async with workstation(tmp_path) as machine:
+        machine.policy.in_use, machine.policy.limit = machine.policy.blobs, 10 * LARGE
+        work = random.Random(9).randbytes(9 * LARGE)
+        name, _ = await machine.cache.write(lambda: store_blob(machine.store, work, LARGE))
+        with pytest.raises(DiskFullError):
+            await machine.cache.write(lambda: store_blob(machine.store, bytes(LARGE), LARGE))
+        assert machine.store.complete_blobs([name]) == {name}
+        assert not machine.cache.wanted()
 
 
-def test_used_courses_survive_a_restart_and_expire(tmp_path: Path) -> None:
+@async_test
+async def test_used_courses_survive_a_restart_and_expire(tmp_path: Path) -> None:
     def on_day(day: int) -> RecentlyUsed:
         return RecentlyUsed(tmp_path / "used-courses.json", lambda: day * 86_400_000)
 
-    asyncio.run(on_day(0).add([1, 2]))
-    asyncio.run(on_day(10).add([2, 3]))
+    await on_day(0).add([1, 2])
+    await on_day(10).add([2, 3])
     assert (on_day(30).current(), on_day(31).current()) == ([2, 3, 1], [2, 3])

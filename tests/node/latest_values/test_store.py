@@ -16,29 +16,30 @@ from tests.support.async_tests import async_test
 DEFAULT_QUOTA = ValueQuota()
 
 
-def put_all(
+async def put_all(
     folder: Path, *values: LatestValue, quota: ValueQuota = DEFAULT_QUOTA
 ) -> tuple[list[PutStatus], list[LatestValue]]:
     """Open the store, put the values and return their statuses and the store's contents."""
-
-    async def run() -> tuple[list[PutStatus], list[LatestValue]]:
-        store = ValueStore(folder, CLUSTER, lambda: 0, quota)
-        statuses = await asyncio.gather(*(store.put(new, KEY.public, is_local=True) for new in values))
-        page = await store.read(GetValues("test", 1, 0))
-        await store.close()
-        return statuses, [LatestValue.parse(raw) for raw, _age in page.values]
-
-    return asyncio.run(run())
+    store = ValueStore(folder, CLUSTER, lambda: 0, quota)
+    statuses = await asyncio.gather(*(store.put(new, KEY.public, is_local=True) for new in values))
+    page = await store.read(GetValues("test", 1, 0))
+    await store.close()
+    return statuses, [LatestValue.parse(raw) for raw, _age in page.values]
 
 
-def test_revived_computer_cannot_overwrite_a_later_takeover(tmp_path: Path) -> None:
+@async_test
+async def test_revived_computer_cannot_overwrite_a_later_takeover(tmp_path: Path) -> None:
     newer = value(takeover=2)
-    put_all(tmp_path, value(), newer)
-    assert put_all(tmp_path, value(counter=99), newer) == ([PutStatus.SUPERSEDED, PutStatus.STORED], [newer])
+    await put_all(tmp_path, value(), newer)
+    assert await put_all(tmp_path, value(counter=99), newer) == (
+        [PutStatus.SUPERSEDED, PutStatus.STORED],
+        [newer],
+    )
 
 
-def test_only_the_author_can_write_a_value(tmp_path: Path) -> None:
-    assert put_all(tmp_path, value(SigningKey.generate())) == ([PutStatus.BAD_SIGNATURE], [])
+@async_test
+async def test_only_the_author_can_write_a_value(tmp_path: Path) -> None:
+    assert await put_all(tmp_path, value(SigningKey.generate())) == ([PutStatus.BAD_SIGNATURE], [])
 
 
 @pytest.mark.parametrize(
@@ -50,25 +51,28 @@ def test_only_the_author_can_write_a_value(tmp_path: Path) -> None:
         ValueQuota(author_blob_bytes=9),
     ],
 )
-def test_full_store_refuses_new_values_and_evicts_nothing(tmp_path: Path, quota: ValueQuota) -> None:
-    statuses, stored = put_all(
+@async_test
+async def test_full_store_refuses_new_values_and_evicts_nothing(tmp_path: Path, quota: ValueQuota) -> None:
+    statuses, stored = await put_all(
         tmp_path, value(), value(slot=b"2", blob_bytes=10), value(counter=2), quota=quota
     )
     assert statuses == [PutStatus.STORED, PutStatus.FULL, PutStatus.STORED]
     assert stored == [value(counter=2)]
 
 
-def test_corrupt_database_is_replaced(tmp_path: Path) -> None:
-    put_all(tmp_path, value())
+@async_test
+async def test_corrupt_database_is_replaced(tmp_path: Path) -> None:
+    await put_all(tmp_path, value())
     (path,) = tmp_path.glob("*.db")
     path.write_bytes(b"damaged" * 1000)
-    assert put_all(tmp_path, value(counter=2))[1] == [value(counter=2)]
+    assert (await put_all(tmp_path, value(counter=2)))[1] == [value(counter=2)]
 
 
 @pytest.mark.parametrize("part", ["value", "page", "index"])
-def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str) -> None:
+@async_test
+async def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str) -> None:
     values = [value(slot=bytes([slot]), ciphertext=bytes(3_000)) for slot in range(10)]  # a page each
-    put_all(tmp_path, *values)
+    await put_all(tmp_path, *values)
     (path,) = tmp_path.glob("*.db")
     data = path.read_bytes()
     offset = data.index(values[4].raw)
@@ -76,7 +80,7 @@ def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str
         part
     ]
     path.write_bytes(data[:start] + b"\xc1" * 8 + data[start + 8 :])
-    assert put_all(tmp_path)[1] == (values if part == "index" else values[:4] + values[5:])
+    assert (await put_all(tmp_path))[1] == (values if part == "index" else values[:4] + values[5:])
 
 
 @async_test

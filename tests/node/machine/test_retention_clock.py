@@ -20,7 +20,7 @@ def boot(folder: Path, now: int, uptime: int = TIME_SYNC_GRACE_MS) -> RetentionC
     async def tick() -> None:
         clock.tick()
 
-    asyncio.run(tick())
+    asyncio.run(tick())  # Closing the loop waits for the thread that saves the reading.
     return clock
 
 

@@ -103,9 +103,10 @@ async def test_stale_machine_rejoins_with_a_provisioning_file(tmp_path: Path, re
 
 
 @pytest.mark.parametrize("epoch", [1, 2], ids=["the same epoch", "a later one"])
-def test_outbox_is_carried_over_only_within_the_same_epoch(tmp_path: Path, epoch: int) -> None:
+@async_test
+async def test_outbox_is_carried_over_only_within_the_same_epoch(tmp_path: Path, epoch: int) -> None:
     school = LogBuilder()
-    asyncio.run(fill_outbox(tmp_path, school, [(school.admin, 0, PersonSetActive(1, True), PENDING)]))
+    await fill_outbox(tmp_path, school, [(school.admin, 0, PersonSetActive(1, True), PENDING)])
     cluster_file.save_cluster_info(tmp_path, ClusterInfo(school.cluster_id, 1, 2, {}))
     archive.schedule_rejoin(tmp_path)
     archive.archive_if_scheduled(tmp_path)
@@ -137,9 +138,10 @@ def test_boot_records_are_not_carried_over_to_another_cluster(tmp_path: Path) ->
     assert not (tmp_path / majority_rollback.FILE).exists()
 
 
-def test_reset_deletes_pending_work_only_with_discard_work(tmp_path: Path) -> None:
+@async_test
+async def test_reset_deletes_pending_work_only_with_discard_work(tmp_path: Path) -> None:
     school = LogBuilder()
-    asyncio.run(fill_outbox(tmp_path, school, [(school.admin, 0, PersonSetActive(1, True), PENDING)]))
+    await fill_outbox(tmp_path, school, [(school.admin, 0, PersonSetActive(1, True), PENDING)])
     arguments = ["--data", str(tmp_path), "--reset-identity"]
     with pytest.raises(NodeError, match="not been synced: 1"):
         service._reset(parse_options(arguments))

@@ -1,9 +1,5 @@
 """Helpers for submitting commands on test nodes and waiting for their outcomes."""
 
-import asyncio
-from collections.abc import Coroutine
-from typing import Any
-
 from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope
@@ -14,14 +10,6 @@ from tests.node.log_builder import Author
 from tests.support.polling import eventually
 
 NONCE = bytes([1]) * 32
-
-
-def run(scenario: Coroutine[Any, Any, None]) -> None:
-    async def with_timeout() -> None:
-        async with asyncio.timeout(300):
-            await scenario
-
-    asyncio.run(with_timeout())
 
 
 def small_command(school: SeededSchool, author: Author, number: int) -> Envelope:

@@ -1,6 +1,5 @@
 """Which outbox items are carried into a new epoch."""
 
-import asyncio
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -50,7 +49,8 @@ async def read_states(folder: Path) -> dict[tuple[bytes, int], StateAndCode]:
     return states
 
 
-def test_submission_is_requeued_but_epoch_dependent_commands_are_not(tmp_path: Path) -> None:
+@async_test
+async def test_submission_is_requeued_but_epoch_dependent_commands_are_not(tmp_path: Path) -> None:
     """Reused numbers could promote the wrong person or purge the wrong entry."""
     school = LogBuilder()
     alice = school.add_person("alice", Role.STUDENT, 3)
@@ -69,12 +69,12 @@ def test_submission_is_requeued_but_epoch_dependent_commands_are_not(tmp_path: P
         (client_sessions[5], 0, MaterialRead(7, 7), PENDING),
     ]
     (tmp_path / "archive").mkdir()
-    asyncio.run(fill_outbox(tmp_path, school, items))
-    before = asyncio.run(read_states(tmp_path))
+    await fill_outbox(tmp_path, school, items)
+    before = await read_states(tmp_path)
     for _ in range(2):  # it is repeated after a crash
         epoch_migration.migrate_outbox(tmp_path, tmp_path / "archive", empty_ledger)
     keys = [(client_session.client_session, 0) for client_session in client_sessions]
-    assert asyncio.run(read_states(tmp_path)) == {
+    assert await read_states(tmp_path) == {
         keys[0]: PENDING,
         keys[2]: STALE,
         keys[3]: STALE,
@@ -82,10 +82,11 @@ def test_submission_is_requeued_but_epoch_dependent_commands_are_not(tmp_path: P
         keys[5]: PENDING,
     }
     assert "Make it again if you still need it" in Outcome.STALE_EPOCH.message
-    assert asyncio.run(read_states(tmp_path / "archive")) == before
+    assert await read_states(tmp_path / "archive") == before
 
 
-def test_rejected_submission_is_requeued_so_that_its_notice_returns(tmp_path: Path) -> None:
+@async_test
+async def test_rejected_submission_is_requeued_so_that_its_notice_returns(tmp_path: Path) -> None:
     school = LogBuilder()
     alice = school.add_person("alice", Role.STUDENT, 3)
     course, key = school.create_course(school.admin, [alice])
@@ -94,9 +95,9 @@ def test_rejected_submission_is_requeued_so_that_its_notice_returns(tmp_path: Pa
     )
     author = school.author(alice.number, alice.key)
     (tmp_path / "archive").mkdir()
-    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, work, REJECTED)]))
+    await fill_outbox(tmp_path, school, [(author, 0, work, REJECTED)])
     epoch_migration.migrate_outbox(tmp_path, tmp_path / "archive", empty_ledger)
-    assert asyncio.run(read_states(tmp_path)) == {(author.client_session, 0): PENDING}
+    assert await read_states(tmp_path) == {(author.client_session, 0): PENDING}
 
 
 @async_test
@@ -177,26 +178,23 @@ async def test_migration_survives_a_crash_while_archiving(
     assert await read_states(tmp_path) == {(author.client_session, 0): PENDING}
 
 
-def test_old_receipts_move_to_the_earlier_epoch_table(tmp_path: Path) -> None:
+@async_test
+async def test_old_receipts_move_to_the_earlier_epoch_table(tmp_path: Path) -> None:
     """They prove lost work, but are not the resubmission's receipt. A purge erases them too."""
     school = LogBuilder()
     author = school.author(1, school.admin.key)
     key = (1, author.client_session, 0)
-    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)]))
+    await fill_outbox(tmp_path, school, [(author, 0, Void(), DURABLE)])
     (tmp_path / "archive").mkdir()
     for _ in range(2):
         epoch_migration.migrate_outbox(tmp_path, tmp_path / "archive", empty_ledger)
-
-    async def scenario() -> None:
-        outbox = Outbox.open(tmp_path)
-        assert await outbox.receipt(key) is None
-        assert await outbox.earlier_receipts(1, 0) == [b"of before"]
-        assert await outbox.earlier_receipts(1, 1) == await outbox.earlier_receipts(3, 0) == []
-        await outbox.erase({key})
-        assert await outbox.earlier_receipts(1, 0) == []
-        await outbox.close()
-
-    asyncio.run(scenario())
+    outbox = Outbox.open(tmp_path)
+    assert await outbox.receipt(key) is None
+    assert await outbox.earlier_receipts(1, 0) == [b"of before"]
+    assert await outbox.earlier_receipts(1, 1) == await outbox.earlier_receipts(3, 0) == []
+    await outbox.erase({key})
+    assert await outbox.earlier_receipts(1, 0) == []
+    await outbox.close()
 
 
 @async_test
@@ -213,7 +211,8 @@ async def test_handoff_outbox_is_migrated_too(tmp_path: Path) -> None:
     assert await read_states(tmp_path / HANDOFF_DIR) == expected
 
 
-def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
+@async_test
+async def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
     """Committed commands keep their outcomes. The lost one shows that pending commands cannot be kept."""
     school = LogBuilder()
     lost, pending, known, after, held = (school.author(1, school.admin.key) for _ in range(5))
@@ -224,9 +223,9 @@ def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
         (known, 0, admin_command, PENDING),
         (after, 1, Void(), PENDING),
     ]
-    asyncio.run(fill_outbox(tmp_path, school, items))
+    await fill_outbox(tmp_path, school, items)
     (tmp_path / HANDOFF_DIR).mkdir()
-    asyncio.run(fill_outbox(tmp_path / HANDOFF_DIR, school, [(held, 0, admin_command, PENDING)]))
+    await fill_outbox(tmp_path / HANDOFF_DIR, school, [(held, 0, admin_command, PENDING)])
     school.commit(school.sign(known, admin_command))
     school.commit(school.sign(after, Void()))
     storage = LogStorage.open(tmp_path)
@@ -240,15 +239,15 @@ def test_recovering_machine_migrates_its_outbox(tmp_path: Path) -> None:
     )
     ledger.close()
     storage.close()
-    assert asyncio.run(read_states(tmp_path)) == {
+    assert await read_states(tmp_path) == {
         (lost.client_session, 0): PENDING,
         (pending.client_session, 0): STALE,
         (known.client_session, 0): PENDING,
         (after.client_session, 1): PENDING,
     }
-    assert asyncio.run(read_states(tmp_path / HANDOFF_DIR)) == {(held.client_session, 0): STALE}
+    assert await read_states(tmp_path / HANDOFF_DIR) == {(held.client_session, 0): STALE}
     (archive_folder,) = tmp_path.glob("before-*")
-    assert asyncio.run(read_states(archive_folder))[lost.client_session, 0] == DURABLE
+    assert (await read_states(archive_folder))[lost.client_session, 0] == DURABLE
 
 
 @async_test

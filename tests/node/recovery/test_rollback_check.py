@@ -16,6 +16,7 @@ from lms_desktop.node.recovery import rollback_check
 from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
 from tests.node.recovery.boots import BOOT, IDENTITY, LATER_NONCE, ME
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 SECOND, THIRD, WORKSTATION = 2, 3, 4
@@ -101,17 +102,14 @@ def test_rollback_before_the_last_leader_does_not_count(tmp_path: Path) -> None:
     ],
     ids=["voter reports it", "workstation and unaware voter", "rolled back alone", "workstation only"],
 )
-def test_voter_keeps_its_vote_only_after_a_majority_rollback(
+@async_test
+async def test_voter_keeps_its_vote_only_after_a_majority_rollback(
     tmp_path: Path, responses: dict[int, RollbackEvidence], catches_up: bool
 ) -> None:
     timeouts = Timeouts(rollback_leader_wait_s=0, rollback_check_timeout_s=rollback_check.RETRY_DELAY_S)
-
-    async def scenario() -> bool:
-        machine = FakeHost(tmp_path, responses, timeouts=timeouts)
-        machine.rollback_check.start()
-        await eventually(lambda: machine.restarted.is_set() or not machine.health.is_checking_rollback)
-        await machine.rollback_check.close()
-        return machine.restarted.is_set()
-
-    assert asyncio.run(scenario()) is catches_up
+    machine = FakeHost(tmp_path, responses, timeouts=timeouts)
+    machine.rollback_check.start()
+    await eventually(lambda: machine.restarted.is_set() or not machine.health.is_checking_rollback)
+    await machine.rollback_check.close()
+    assert machine.restarted.is_set() is catches_up
     assert identities.read_next_boot(tmp_path) == (WITH_MAJORITY.boot + 1 if catches_up else 1)

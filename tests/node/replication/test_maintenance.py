@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import shutil
 import threading
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -33,45 +33,37 @@ from tests.support.polling import eventually
 from tests.support.recovery.backups import lose_sector
 
 
-def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
-    asyncio.run(main())
+@async_test
+async def test_log_is_compacted_while_commands_arrive(tmp_path: Path) -> None:
+    async with maintained_cluster(tmp_path, 1) as (node,):
+        await commit_many([node], 5 * SIZE)
+        await eventually(lambda: node.storage.base.index == 4 * SIZE)
+        await eventually(lambda: not node.storage.delete_compacted(1))
+        await eventually(lambda: node.host.raft.log.base == node.storage.base)
+        assert all(node.host.entry(index) is not None for index in range(1, 5 * SIZE))
+        await node.close()
+        node.open()
+        await commit_many([node], 2 * SIZE)
+        await eventually(lambda: node.storage.base.index == 6 * SIZE)
 
 
-def test_log_is_compacted_while_commands_arrive(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 1) as (node,):
-            await commit_many([node], 5 * SIZE)
-            await eventually(lambda: node.storage.base.index == 4 * SIZE)
-            await eventually(lambda: not node.storage.delete_compacted(1))
-            await eventually(lambda: node.host.raft.log.base == node.storage.base)
-            assert all(node.host.entry(index) is not None for index in range(1, 5 * SIZE))
-            await node.close()
-            node.open()
-            await commit_many([node], 2 * SIZE)
-            await eventually(lambda: node.storage.base.index == 6 * SIZE)
-
-    run(main)
-
-
-def test_wiped_node_catches_up_from_segments(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3) as nodes:
-            leader = await wait_for_leader(nodes)
-            offline = next(node for node in nodes if not node.host.is_leader)
-            await offline.close()
-            await commit_many([node for node in nodes if node is not offline], 6 * SIZE)
-            await eventually(lambda: leader.storage.base.index >= 4 * SIZE)
-            for file in sorted(offline.folder.rglob("*"), reverse=True):
-                file.unlink() if file.is_file() else file.rmdir()
-            offline.open()
-            await eventually(lambda: offline.rows() == leader.rows())
-            assert offline.storage.base.index >= 4 * SIZE
-            assert offline.storage.load_raft_state(offline.host.configuration_of).history == (
-                leader.storage.load_raft_state(leader.host.configuration_of).history
-            )
-            await eventually(lambda: not offline.host.alarms)
-
-    run(main)
+@async_test
+async def test_wiped_node_catches_up_from_segments(tmp_path: Path) -> None:
+    async with maintained_cluster(tmp_path, 3) as nodes:
+        leader = await wait_for_leader(nodes)
+        offline = next(node for node in nodes if not node.host.is_leader)
+        await offline.close()
+        await commit_many([node for node in nodes if node is not offline], 6 * SIZE)
+        await eventually(lambda: leader.storage.base.index >= 4 * SIZE)
+        for file in sorted(offline.folder.rglob("*"), reverse=True):
+            file.unlink() if file.is_file() else file.rmdir()
+        offline.open()
+        await eventually(lambda: offline.rows() == leader.rows())
+        assert offline.storage.base.index >= 4 * SIZE
+        assert offline.storage.load_raft_state(offline.host.configuration_of).history == (
+            leader.storage.load_raft_state(leader.host.configuration_of).history
+        )
+        await eventually(lambda: not offline.host.alarms)
 
 
 async def roll_back_majority(nodes: Sequence[MaintainedNode], folder: Path, count: int) -> None:
@@ -96,33 +88,31 @@ async def roll_back_majority(nodes: Sequence[MaintainedNode], folder: Path, coun
 
 
 @pytest.mark.parametrize("where", ["in rows", "in a segment", "in rows that are about to move"])
-def test_rolled_back_majority_does_not_overwrite_only_copy(
+@async_test
+async def test_rolled_back_majority_does_not_overwrite_only_copy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3) as nodes:
-            survivor = nodes[0]
-            await survivor.maintenance.close()  # Prevent background compaction.
-            await roll_back_majority(nodes, tmp_path, 1 if where == "in rows" else 2 * SIZE)
-            survivor.open()
-            await survivor.maintenance.close()
-            saved = [survivor.host.entry(index) for index in range(1, survivor.host.applied + 1)]
-            ensure_index = survivor.maintenance.fetcher._ensure_index
+    async with maintained_cluster(tmp_path, 3) as nodes:
+        survivor = nodes[0]
+        await survivor.maintenance.close()  # Prevent background compaction.
+        await roll_back_majority(nodes, tmp_path, 1 if where == "in rows" else 2 * SIZE)
+        survivor.open()
+        await survivor.maintenance.close()
+        saved = [survivor.host.entry(index) for index in range(1, survivor.host.applied + 1)]
+        ensure_index = survivor.maintenance.fetcher._ensure_index
 
-            async def slowly(number: int, head: bytes) -> SegmentIndex:
-                await survivor.maintenance._compact_and_purge()
-                return await ensure_index(number, head)
+        async def slowly(number: int, head: bytes) -> SegmentIndex:
+            await survivor.maintenance._compact_and_purge()
+            return await ensure_index(number, head)
 
-            if where == "in a segment":
-                await survivor.maintenance._compact_and_purge()
-            else:
-                monkeypatch.setattr(survivor.maintenance.fetcher, "_ensure_index", slowly)
-            await eventually(
-                lambda: Alarm.LOG_DIVERGED in survivor.host.alarms or survivor.storage.base.index > SIZE
-            )
-            assert [survivor.storage.entry(index) for index in range(1, len(saved) + 1)] == saved
-
-    run(main)
+        if where == "in a segment":
+            await survivor.maintenance._compact_and_purge()
+        else:
+            monkeypatch.setattr(survivor.maintenance.fetcher, "_ensure_index", slowly)
+        await eventually(
+            lambda: Alarm.LOG_DIVERGED in survivor.host.alarms or survivor.storage.base.index > SIZE
+        )
+        assert [survivor.storage.entry(index) for index in range(1, len(saved) + 1)] == saved
 
 
 def content(file: Path) -> bytes:
@@ -132,7 +122,8 @@ def content(file: Path) -> bytes:
     return b""
 
 
-def test_corrupt_segment_is_quarantined_until_repaired(
+@async_test
+async def test_corrupt_segment_is_quarantined_until_repaired(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The quarantined copy is then deleted, because it may contain data that is purged later."""
@@ -145,76 +136,67 @@ def test_corrupt_segment_is_quarantined_until_repaired(
         remove(files, name)
 
     monkeypatch.setattr(SegmentDirectory, "remove_quarantined", record_and_remove)
-
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3) as nodes:
-            await commit_many(nodes, 4 * SIZE)
-            await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
-            folder = nodes[0].folder / "segments"
-            file = folder / "000001.data"
-            original = file.read_bytes()
-            corrupt = original[:-5] + bytes([original[-5] ^ 1]) + original[-4:]
-            file.write_bytes(corrupt)
-            await eventually(lambda: content(file) == original)
-            await eventually(lambda: Alarm.SEGMENT_CORRUPT not in nodes[0].host.alarms)
-            await eventually(lambda: saved == [corrupt])
-            await eventually(lambda: not list(folder.glob("*.damaged-*")))
-
-    run(main)
+    async with maintained_cluster(tmp_path, 3) as nodes:
+        await commit_many(nodes, 4 * SIZE)
+        await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+        folder = nodes[0].folder / "segments"
+        file = folder / "000001.data"
+        original = file.read_bytes()
+        corrupt = original[:-5] + bytes([original[-5] ^ 1]) + original[-4:]
+        file.write_bytes(corrupt)
+        await eventually(lambda: content(file) == original)
+        await eventually(lambda: Alarm.SEGMENT_CORRUPT not in nodes[0].host.alarms)
+        await eventually(lambda: saved == [corrupt])
+        await eventually(lambda: not list(folder.glob("*.damaged-*")))
 
 
-def test_segment_is_repaired_by_peer_that_has_not_compacted_it(tmp_path: Path) -> None:
+@async_test
+async def test_segment_is_repaired_by_peer_that_has_not_compacted_it(tmp_path: Path) -> None:
     """That peer was offline, and is itself trying to catch up from the others' segments."""
     timeouts = replace(FREQUENT, maintenance_interval_s=0.5, segment_stall_timeout_s=1.0)
-
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
-            await wait_for_leader(nodes)
-            lagging = next(node for node in nodes if not node.host.is_leader)
-            others = [node for node in nodes if node is not lagging]
-            await commit_many(nodes, SIZE + 2)
-            await eventually(lambda: len(lagging.rows()) >= SIZE + 2)
-            await lagging.close()
-            await commit_many(others, 4 * SIZE)
-            await eventually(lambda: all(node.storage.base.index >= 3 * SIZE for node in others))
-            for node in others:
-                await node.close()
-                (node.folder / "segments" / "000000.data").write_bytes(b"")
-            for node in nodes:
-                node.open()
-            assert lagging.storage.base.index == 0
-            await eventually(lambda: lagging.rows() == others[0].rows())
-            await eventually(lambda: not any(node.host.alarms for node in nodes))
-            assert len({content(node.folder / "segments" / "000000.data") for node in nodes}) == 1
-
-    run(main)
+    async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
+        await wait_for_leader(nodes)
+        lagging = next(node for node in nodes if not node.host.is_leader)
+        others = [node for node in nodes if node is not lagging]
+        await commit_many(nodes, SIZE + 2)
+        await eventually(lambda: len(lagging.rows()) >= SIZE + 2)
+        await lagging.close()
+        await commit_many(others, 4 * SIZE)
+        await eventually(lambda: all(node.storage.base.index >= 3 * SIZE for node in others))
+        for node in others:
+            await node.close()
+            (node.folder / "segments" / "000000.data").write_bytes(b"")
+        for node in nodes:
+            node.open()
+        assert lagging.storage.base.index == 0
+        await eventually(lambda: lagging.rows() == others[0].rows())
+        await eventually(lambda: not any(node.host.alarms for node in nodes))
+        assert len({content(node.folder / "segments" / "000000.data") for node in nodes}) == 1
 
 
-def test_unrepairable_segment_is_quarantined_only_once(tmp_path: Path) -> None:
+@async_test
+async def test_unrepairable_segment_is_quarantined_only_once(tmp_path: Path) -> None:
     timeouts = replace(FREQUENT, segment_stall_timeout_s=0.0)
-
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as (node, *others):
-            await commit_many([node, *others], 2 * SIZE)
-            await eventually(lambda: all(peer.storage.base.index >= SIZE for peer in (node, *others)))
-            requests = list[GetSegmentPayloads]()
-            for other in others:
-                other.endpoint.transport.on_request(
-                    GetSegmentPayloads, lambda _, request: requests.append(request)
-                )
-            file = node.folder / "segments" / "000000.data"
-            original = file.read_bytes()
-            file.write_bytes(b"")
-            await eventually(lambda: len(requests) >= 8)
-            assert len(list(file.parent.glob("*.damaged-*"))) == 2
-            SegmentServer(others[0].storage, others[0].endpoint.transport)
-            await eventually(lambda: content(file) == original)
-            await eventually(lambda: not list(file.parent.glob("*.damaged-*")))
-
-    run(main)
+    async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as (node, *others):
+        await commit_many([node, *others], 2 * SIZE)
+        await eventually(lambda: all(peer.storage.base.index >= SIZE for peer in (node, *others)))
+        requests = list[GetSegmentPayloads]()
+        for other in others:
+            other.endpoint.transport.on_request(
+                GetSegmentPayloads, lambda _, request: requests.append(request)
+            )
+        file = node.folder / "segments" / "000000.data"
+        original = file.read_bytes()
+        file.write_bytes(b"")
+        await eventually(lambda: len(requests) >= 8)
+        assert len(list(file.parent.glob("*.damaged-*"))) == 2
+        SegmentServer(others[0].storage, others[0].endpoint.transport)
+        await eventually(lambda: content(file) == original)
+        await eventually(lambda: not list(file.parent.glob("*.damaged-*")))
 
 
-def test_single_node_survives_transient_segment_read_error(
+@async_test
+async def test_single_node_survives_transient_segment_read_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A virus scanner can lock the file, and there is no peer to repair it from."""
@@ -227,95 +209,85 @@ def test_single_node_survives_transient_segment_read_error(
             raise PermissionError(13, "Permission denied", name)
         return read(files, name, start, length)
 
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 1, timeouts=timeouts) as (node,):
-            await commit_many([node], 4 * SIZE)
-            await eventually(lambda: node.storage.base.index >= 2 * SIZE)
+    async with maintained_cluster(tmp_path, 1, timeouts=timeouts) as (node,):
+        await commit_many([node], 4 * SIZE)
+        await eventually(lambda: node.storage.base.index >= 2 * SIZE)
 
-            def read_earlier(entry: Entry) -> None:
-                if entry.payload == b"reads":
-                    node.storage.entry(SIZE + 3)
+        def read_earlier(entry: Entry) -> None:
+            if entry.payload == b"reads":
+                node.storage.entry(SIZE + 3)
 
-            node.state_machine.before_apply = read_earlier
-            monkeypatch.setattr(SegmentDirectory, "read", locked_read)
-            await commit_command([node], b"reads")
-            await eventually(lambda: not node.host.alarms)
-            assert len(denied) == 3
-
-    run(main)
+        node.state_machine.before_apply = read_earlier
+        monkeypatch.setattr(SegmentDirectory, "read", locked_read)
+        await commit_command([node], b"reads")
+        await eventually(lambda: not node.host.alarms)
+        assert len(denied) == 3
 
 
-def test_corrupt_segment_is_repaired_before_replay(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3) as nodes:
-            leader = await wait_for_leader(nodes)
-            node = next(node for node in nodes if not node.host.is_leader)
-            await commit_many(nodes, 4 * SIZE)
-            await eventually(lambda: node.storage.base.index >= 2 * SIZE)
-            expected = leader.rows()
-            await eventually(lambda: node.rows() == expected)
-            await node.maintenance.close()
-            node.host.close()
-            node.storage.db.execute("DELETE FROM opaque")
-            node.storage.db.execute("UPDATE opaque_applied SET idx = 0")
-            node.storage.close()
-            file = node.folder / "segments" / "000000.data"
-            file.write_bytes(file.read_bytes().replace(b"command 9", b"command 0"))
-            node.open()
-            await eventually(lambda: node.rows() == expected)
-            assert Alarm.HALTED not in node.host.alarms
-
-    run(main)
+@async_test
+async def test_corrupt_segment_is_repaired_before_replay(tmp_path: Path) -> None:
+    async with maintained_cluster(tmp_path, 3) as nodes:
+        leader = await wait_for_leader(nodes)
+        node = next(node for node in nodes if not node.host.is_leader)
+        await commit_many(nodes, 4 * SIZE)
+        await eventually(lambda: node.storage.base.index >= 2 * SIZE)
+        expected = leader.rows()
+        await eventually(lambda: node.rows() == expected)
+        await node.maintenance.close()
+        node.host.close()
+        node.storage.db.execute("DELETE FROM opaque")
+        node.storage.db.execute("UPDATE opaque_applied SET idx = 0")
+        node.storage.close()
+        file = node.folder / "segments" / "000000.data"
+        file.write_bytes(file.read_bytes().replace(b"command 9", b"command 0"))
+        node.open()
+        await eventually(lambda: node.rows() == expected)
+        assert Alarm.HALTED not in node.host.alarms
 
 
-def test_corruption_detected_while_applying_is_repaired(tmp_path: Path) -> None:
+@async_test
+async def test_corruption_detected_while_applying_is_repaired(tmp_path: Path) -> None:
     """Like a purge, the entry reads an earlier one, whose segment is corrupt."""
     timeouts = replace(FREQUENT, scrub_interval_rounds=1 << 30)  # Disable scrubbing.
+    async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
+        await commit_many(nodes, 4 * SIZE)
+        await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+        node, errors = nodes[0], list[SegmentCorruptError]()
 
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
-            await commit_many(nodes, 4 * SIZE)
-            await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
-            node, errors = nodes[0], list[SegmentCorruptError]()
+        def read_earlier(entry: Entry) -> None:
+            try:
+                if entry.payload == b"reads":
+                    node.storage.entry(SIZE + 3)
+            except SegmentCorruptError as error:
+                errors.append(error)
+                raise
 
-            def read_earlier(entry: Entry) -> None:
-                try:
-                    if entry.payload == b"reads":
-                        node.storage.entry(SIZE + 3)
-                except SegmentCorruptError as error:
-                    errors.append(error)
-                    raise
-
-            node.state_machine.before_apply = read_earlier
-            file = node.folder / "segments" / "000001.data"
-            original = file.read_bytes()
-            file.write_bytes(original[: len(original) // 8])
-            await commit_command(nodes, b"reads")
-            await eventually(lambda: node.rows()[-1] == b"reads")
-            assert [error.number for error in errors] == [1]
-            assert file.read_bytes() == original
-            assert node.host.health.corruption is None
-            await eventually(lambda: all(other.rows() == node.rows() for other in nodes))
-            await eventually(lambda: not node.host.alarms)
-
-    run(main)
+        node.state_machine.before_apply = read_earlier
+        file = node.folder / "segments" / "000001.data"
+        original = file.read_bytes()
+        file.write_bytes(original[: len(original) // 8])
+        await commit_command(nodes, b"reads")
+        await eventually(lambda: node.rows()[-1] == b"reads")
+        assert [error.number for error in errors] == [1]
+        assert file.read_bytes() == original
+        assert node.host.health.corruption is None
+        await eventually(lambda: all(other.rows() == node.rows() for other in nodes))
+        await eventually(lambda: not node.host.alarms)
 
 
-def test_corrupt_row_restarts_node_with_empty_log(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 3) as nodes:
-            await commit_many(nodes, SIZE)
-            node = next(node for node in nodes if not node.host.is_leader)
-            await eventually(lambda: node.state_machine.applied > SIZE)
-            node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 7")
-            await eventually(lambda: node.restart_count)
-            await node.close()
-            node.open()
-            assert node.storage.quarantined_path is not None
-            assert node.storage.quarantined_path.exists()
-            assert node.storage.last_index == 0
-
-    run(main)
+@async_test
+async def test_corrupt_row_restarts_node_with_empty_log(tmp_path: Path) -> None:
+    async with maintained_cluster(tmp_path, 3) as nodes:
+        await commit_many(nodes, SIZE)
+        node = next(node for node in nodes if not node.host.is_leader)
+        await eventually(lambda: node.state_machine.applied > SIZE)
+        node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 7")
+        await eventually(lambda: node.restart_count)
+        await node.close()
+        node.open()
+        assert node.storage.quarantined_path is not None
+        assert node.storage.quarantined_path.exists()
+        assert node.storage.last_index == 0
 
 
 def test_background_integrity_check_detects_corruption(tmp_path: Path) -> None:
@@ -331,15 +303,13 @@ def test_background_integrity_check_detects_corruption(tmp_path: Path) -> None:
     assert maintenance.find_database_corruption(path, threading.Event()) is not None
 
 
-def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with maintained_cluster(tmp_path, 1) as (node,):
-            await commit_many([node], 4)
-            node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 3")
-            await eventually(lambda: Alarm.SOLE_LEDGER_CORRUPT in node.host.alarms)
-            assert not node.restart_count
-
-    run(main)
+@async_test
+async def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> None:
+    async with maintained_cluster(tmp_path, 1) as (node,):
+        await commit_many([node], 4)
+        node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 3")
+        await eventually(lambda: Alarm.SOLE_LEDGER_CORRUPT in node.host.alarms)
+        assert not node.restart_count
 
 
 @async_test

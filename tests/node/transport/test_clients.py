@@ -12,17 +12,21 @@ from lms_desktop.node.transport.parts import decode_part
 from lms_desktop.protocol.peers import PROTOCOLS, ForwardedCommands, PartAck
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import encode
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 
-def test_ack_that_arrives_just_before_a_message_is_queued_is_read() -> None:
+@async_test
+async def test_ack_that_arrives_just_before_a_message_is_queued_is_read() -> None:
     """Checking the socket consumes its edge, and with a full window no write follows to check it again."""
     header = bytes([PROTOCOLS[0]])
     message = ForwardedCommands((bytes(60_000),))
     server_keys = CurveKeys.generate()
-
-    async def main(context: "zmq.Context[zmq.Socket[bytes]]", router: "zmq.Socket[bytes]") -> None:
+    with zmq.Context() as context, context.socket(zmq.ROUTER) as router:
+        router.setsockopt(zmq.LINGER, 0)
+        router.setsockopt(zmq.CURVE_SERVER, 1)
+        router.setsockopt(zmq.CURVE_SECRETKEY, server_keys.seed)
         address = f"tcp://127.0.0.1:{router.bind_to_random_port('tcp://127.0.0.1')}"
         acknowledged = asyncio.Event()
         timeouts = Timeouts(transfer_silence_s=2 * WAIT_S)
@@ -40,9 +44,3 @@ def test_ack_that_arrives_just_before_a_message_is_queued_is_read() -> None:
             await eventually(acknowledged.is_set)
         finally:
             client.close()
-
-    with zmq.Context() as context, context.socket(zmq.ROUTER) as router:
-        router.setsockopt(zmq.LINGER, 0)
-        router.setsockopt(zmq.CURVE_SERVER, 1)
-        router.setsockopt(zmq.CURVE_SECRETKEY, server_keys.seed)
-        asyncio.run(main(context, router))

@@ -19,7 +19,7 @@ from lms_desktop.node.transport.parts import (
 from lms_desktop.protocol.peers import MAX_PART_BYTES, MessagePart, PartAck
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.wire import WireError, encode
-from tests.node.raft_hosts import run
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 LONG = bytes(range(256)) * 100
@@ -29,40 +29,36 @@ def discard(frames: Sequence[bytes]) -> bool:
     return True
 
 
-def test_short_message_keeps_its_place_behind_a_long_one() -> None:
-    async def main() -> None:
-        receiver = Channel(discard, DEFAULT_TIMEOUTS)
-        received: list[Sequence[bytes]] = []
+@async_test
+async def test_short_message_keeps_its_place_behind_a_long_one() -> None:
+    receiver = Channel(discard, DEFAULT_TIMEOUTS)
+    received: list[Sequence[bytes]] = []
 
-        def deliver(frames: Sequence[bytes]) -> bool:
-            if len(frames) == 2:
-                received.append(frames)
-                return True
-            part = decode_part(frames[0])
-            assert isinstance(part, MessagePart)
-            if message := receiver.on_part(part):
-                received.append(message)
-            asyncio.get_running_loop().call_soon(sender.on_ack, PartAck(part.number, 0))
+    def deliver(frames: Sequence[bytes]) -> bool:
+        if len(frames) == 2:
+            received.append(frames)
             return True
+        part = decode_part(frames[0])
+        assert isinstance(part, MessagePart)
+        if message := receiver.on_part(part):
+            received.append(message)
+        asyncio.get_running_loop().call_soon(sender.on_ack, PartAck(part.number, 0))
+        return True
 
-        sender = Channel(deliver, DEFAULT_TIMEOUTS)
-        for body in (LONG, b"short", LONG[::-1]):
-            sender.send(b"header", body)
-        await eventually(lambda: not sender.is_sending)
-        assert received == [(b"header", LONG), (b"header", b"short"), (b"header", LONG[::-1])]
-
-    run(main)
+    sender = Channel(deliver, DEFAULT_TIMEOUTS)
+    for body in (LONG, b"short", LONG[::-1]):
+        sender.send(b"header", body)
+    await eventually(lambda: not sender.is_sending)
+    assert received == [(b"header", LONG), (b"header", b"short"), (b"header", LONG[::-1])]
 
 
-def test_message_with_a_missing_part_is_dropped() -> None:
-    async def main() -> None:
-        channel = Channel(discard, DEFAULT_TIMEOUTS)
-        assert channel.on_part(MessagePart(1, 0, 3, 0, b"header", b"a")) is None
-        assert channel.on_part(MessagePart(3, 0, 3, 2, b"", b"c")) is None
-        assert channel.on_part(MessagePart(2, 0, 3, 1, b"", b"b")) is None
-        assert channel.on_part(MessagePart(4, 0, 1, 0, b"header", b"d")) == (b"header", b"d")
-
-    run(main)
+@async_test
+async def test_message_with_a_missing_part_is_dropped() -> None:
+    channel = Channel(discard, DEFAULT_TIMEOUTS)
+    assert channel.on_part(MessagePart(1, 0, 3, 0, b"header", b"a")) is None
+    assert channel.on_part(MessagePart(3, 0, 3, 2, b"", b"c")) is None
+    assert channel.on_part(MessagePart(2, 0, 3, 1, b"", b"b")) is None
+    assert channel.on_part(MessagePart(4, 0, 1, 0, b"header", b"d")) == (b"header", b"d")
 
 
 @pytest.mark.parametrize(
@@ -80,30 +76,26 @@ def test_invalid_part_is_rejected(fields: tuple[int, int, bytes, bytes]) -> None
         decode_part(encode([1, 1, 0, *fields]))
 
 
-def test_unacknowledged_messages_are_bounded_and_expire() -> None:
-    async def main() -> None:
-        channel = Channel(discard, Timeouts(transfer_silence_s=0.05))
-        body = bytes(1 << 20)
-        accepted = sum(channel.send(b"header", body) for _ in range(100))
-        assert accepted * len(body) == MAX_QUEUED_BYTES
-        await eventually(lambda: not channel.is_sending)
-
-    run(main)
+@async_test
+async def test_unacknowledged_messages_are_bounded_and_expire() -> None:
+    channel = Channel(discard, Timeouts(transfer_silence_s=0.05))
+    body = bytes(1 << 20)
+    accepted = sum(channel.send(b"header", body) for _ in range(100))
+    assert accepted * len(body) == MAX_QUEUED_BYTES
+    await eventually(lambda: not channel.is_sending)
 
 
-def test_more_connections_do_not_give_a_peer_more_memory() -> None:
-    async def main() -> None:
-        table = ChannelTable(discard, DEFAULT_TIMEOUTS)
-        other = table.get(b"other peer", b"route")
-        other.send(b"header", LONG)
-        channels = []
-        for route in range(20):
-            channels.append(table.get(b"peer", bytes([route])))
-            channels[-1].send(b"header", LONG)
-        assert sum(channel.is_sending for channel in channels) == MAX_CHANNELS_PER_PEER
-        assert other.is_sending
-
-    run(main)
+@async_test
+async def test_more_connections_do_not_give_a_peer_more_memory() -> None:
+    table = ChannelTable(discard, DEFAULT_TIMEOUTS)
+    other = table.get(b"other peer", b"route")
+    other.send(b"header", LONG)
+    channels = []
+    for route in range(20):
+        channels.append(table.get(b"peer", bytes([route])))
+        channels[-1].send(b"header", LONG)
+    assert sum(channel.is_sending for channel in channels) == MAX_CHANNELS_PER_PEER
+    assert other.is_sending
 
 
 @pytest.mark.parametrize(("bytes_per_s", "base_rtt_s"), [(32_000, 0.002), (250_000, 0.03), (250_000, 0.6)])

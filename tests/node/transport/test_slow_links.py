@@ -17,8 +17,9 @@ from lms_desktop.protocol.latest_values import ReplicateValues
 from lms_desktop.protocol.peers import ForwardedCommands, GetFreeSpace, RequestChunk, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all, connected_endpoints
-from tests.node.raft_hosts import host_cluster, run, wait_for_leader
+from tests.node.raft_hosts import host_cluster, wait_for_leader
 from tests.node.slow_link import SlowLink, behind_slow_link
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -62,176 +63,151 @@ async def start_download(client: Endpoint, timeout_s: float = WAIT_S) -> asyncio
     return download
 
 
-def test_queued_responses_outlast_the_timeout_and_cross_once() -> None:
-    async def main() -> None:
-        chunk = CHUNK[:100_000]
-        async with slow_pair(chunk) as (client, link):
-            progress: list[int] = []
-            chunks = await asyncio.gather(
-                *(client.transport.request(2, GET_CHUNK, TIMEOUT_S) for _ in range(2)),
-                client.transport.request(2, GET_CHUNK, TIMEOUT_S, progress.append),
-            )
-            assert chunks == [chunk] * 3
-            assert len(progress) > 5
-            assert progress == sorted(progress)
-            assert progress[-1] == pytest.approx(len(chunk), abs=10)
-            assert link.carried_bytes < 1.3 * 3 * len(chunk)
-
-    run(main)
+@async_test
+async def test_queued_responses_outlast_the_timeout_and_cross_once() -> None:
+    chunk = CHUNK[:100_000]
+    async with slow_pair(chunk) as (client, link):
+        progress: list[int] = []
+        chunks = await asyncio.gather(
+            *(client.transport.request(2, GET_CHUNK, TIMEOUT_S) for _ in range(2)),
+            client.transport.request(2, GET_CHUNK, TIMEOUT_S, progress.append),
+        )
+        assert chunks == [chunk] * 3
+        assert len(progress) > 5
+        assert progress == sorted(progress)
+        assert progress[-1] == pytest.approx(len(chunk), abs=10)
+        assert link.carried_bytes < 1.3 * 3 * len(chunk)
 
 
-def test_pushed_chunk_outlasts_the_timeout() -> None:
-    async def main() -> None:
-        async with slow_pair(b"") as (client, _):
-            chunk = CHUNK[:250_000]
-            push = StoreBlob(b"", b"", chunk=(0, chunk))
-            assert await client.transport.request(2, push, TIMEOUT_S) == chunk[-100:]
-
-    run(main)
+@async_test
+async def test_pushed_chunk_outlasts_the_timeout() -> None:
+    async with slow_pair(b"") as (client, _):
+        chunk = CHUNK[:250_000]
+        push = StoreBlob(b"", b"", chunk=(0, chunk))
+        assert await client.transport.request(2, push, TIMEOUT_S) == chunk[-100:]
 
 
-def test_transfer_survives_a_link_that_slows_down() -> None:
-    async def main() -> None:
-        chunk = CHUNK[:150_000]
-        async with slow_pair(chunk) as (client, link):
-            link.bytes_per_s = 10_000_000
-            await client.transport.request(2, GET_CHUNK, WAIT_S)  # Opens the window.
-            link.bytes_per_s = 64_000
-            assert await client.transport.request(2, GET_CHUNK, TIMEOUT_S) == chunk
-
-    run(main)
+@async_test
+async def test_transfer_survives_a_link_that_slows_down() -> None:
+    chunk = CHUNK[:150_000]
+    async with slow_pair(chunk) as (client, link):
+        link.bytes_per_s = 10_000_000
+        await client.transport.request(2, GET_CHUNK, WAIT_S)  # Opens the window.
+        link.bytes_per_s = 64_000
+        assert await client.transport.request(2, GET_CHUNK, TIMEOUT_S) == chunk
 
 
-def test_silence_within_a_response_is_a_timeout() -> None:
-    async def main() -> None:
-        async with slow_pair(CHUNK, Timeouts(transfer_silence_s=1.0)) as (client, link):
-            download = await start_download(client, TIMEOUT_S)
-            link.freeze_last_active()
-            with pytest.raises(PeerError) as failure:
-                await download
-            assert failure.value.code == "timeout"
-
-    run(main)
+@async_test
+async def test_silence_within_a_response_is_a_timeout() -> None:
+    async with slow_pair(CHUNK, Timeouts(transfer_silence_s=1.0)) as (client, link):
+        download = await start_download(client, TIMEOUT_S)
+        link.freeze_last_active()
+        with pytest.raises(PeerError) as failure:
+            await download
+        assert failure.value.code == "timeout"
 
 
-def test_trickled_response_is_a_timeout() -> None:
-    async def main() -> None:
-        timeouts = Timeouts(transfer_silence_s=1.0, transfer_min_bytes_per_s=10 * RATE)
-        async with slow_pair(CHUNK, timeouts) as (client, _):
-            with pytest.raises(PeerError) as failure:
-                await (await start_download(client, TIMEOUT_S))
-            assert failure.value.code == "timeout"
-
-    run(main)
+@async_test
+async def test_trickled_response_is_a_timeout() -> None:
+    timeouts = Timeouts(transfer_silence_s=1.0, transfer_min_bytes_per_s=10 * RATE)
+    async with slow_pair(CHUNK, timeouts) as (client, _):
+        with pytest.raises(PeerError) as failure:
+            await (await start_download(client, TIMEOUT_S))
+        assert failure.value.code == "timeout"
 
 
-def test_peer_cannot_prolong_a_short_request_with_a_long_response() -> None:
-    async def main() -> None:
-        async with slow_pair(CHUNK, Timeouts(transfer_silence_s=1.0)) as (client, _):
-            with pytest.raises(PeerError) as failure:
-                await client.transport.request(2, GetUndeclared(), TIMEOUT_S)
-            assert failure.value.code == "timeout"
-
-    run(main)
+@async_test
+async def test_peer_cannot_prolong_a_short_request_with_a_long_response() -> None:
+    async with slow_pair(CHUNK, Timeouts(transfer_silence_s=1.0)) as (client, _):
+        with pytest.raises(PeerError) as failure:
+            await client.transport.request(2, GetUndeclared(), TIMEOUT_S)
+        assert failure.value.code == "timeout"
 
 
-def test_abandoned_response_is_not_sent_to_its_end() -> None:
-    async def main() -> None:
-        async with slow_pair(CHUNK) as (client, link):
-            await cancel_and_wait(await start_download(client))
-            second = await start_download(client)  # It would be queued behind the first.
-            assert link.carried_bytes < len(CHUNK) / 4
-            await cancel_and_wait(second)
-
-    run(main)
+@async_test
+async def test_abandoned_response_is_not_sent_to_its_end() -> None:
+    async with slow_pair(CHUNK) as (client, link):
+        await cancel_and_wait(await start_download(client))
+        second = await start_download(client)  # It would be queued behind the first.
+        assert link.carried_bytes < len(CHUNK) / 4
+        await cancel_and_wait(second)
 
 
-def test_autosave_does_not_wait_behind_a_chunk() -> None:
-    async def main() -> None:
-        async with slow_pair(CHUNK) as (client, link):
-            download = await start_download(client)
-            link.freeze_last_active()
-            autosave = ReplicateValues(((bytes(20_000), 0),))
-            assert await client.transport.request(2, autosave, WAIT_S) == ()
-            assert not download.done()
-            await cancel_and_wait(download)
-
-    run(main)
+@async_test
+async def test_autosave_does_not_wait_behind_a_chunk() -> None:
+    async with slow_pair(CHUNK) as (client, link):
+        download = await start_download(client)
+        link.freeze_last_active()
+        autosave = ReplicateValues(((bytes(20_000), 0),))
+        assert await client.transport.request(2, autosave, WAIT_S) == ()
+        assert not download.done()
+        await cancel_and_wait(download)
 
 
-def test_request_succeeds_after_the_connection_drops_within_a_response() -> None:
-    async def main() -> None:
-        async with slow_pair(CHUNK) as (client, link):
-            download = await start_download(client)
-            await link.disconnect()
-            with pytest.raises(PeerError) as failure:
-                await download
-            assert failure.value.code == "unreachable"
-            link.bytes_per_s = 100_000_000
-            assert await client.transport.request(2, GET_CHUNK, WAIT_S) == CHUNK
-
-    run(main)
+@async_test
+async def test_request_succeeds_after_the_connection_drops_within_a_response() -> None:
+    async with slow_pair(CHUNK) as (client, link):
+        download = await start_download(client)
+        await link.disconnect()
+        with pytest.raises(PeerError) as failure:
+            await download
+        assert failure.value.code == "unreachable"
+        link.bytes_per_s = 100_000_000
+        assert await client.transport.request(2, GET_CHUNK, WAIT_S) == CHUNK
 
 
-def test_slow_source_becomes_the_last_choice() -> None:
-    async def main() -> None:
-        timeouts = Timeouts(transfer_request_timeout_s=WAIT_S, transfer_slow_after_s=0.5)
-        async with connected_endpoints(1, 2, 3, timeouts=timeouts) as (client, slow, fast):
-            slow.transport.on_request(RequestChunk, lambda *_: CHUNK[:5_000])
-            fast.transport.on_request(RequestChunk, lambda *_: CHUNK)
-            selector = PeerSelector(client.transport, backoff_s=0)
-            async with behind_slow_link(client, [slow], 5_000):
-                for machine in (3, 2):
-                    await selector.request(machine, GET_CHUNK)
-            assert {tuple(selector.available(lambda: (2, 3))) for _ in range(50)} == {(3, 2)}
-
-    run(main)
+@async_test
+async def test_slow_source_becomes_the_last_choice() -> None:
+    timeouts = Timeouts(transfer_request_timeout_s=WAIT_S, transfer_slow_after_s=0.5)
+    async with connected_endpoints(1, 2, 3, timeouts=timeouts) as (client, slow, fast):
+        slow.transport.on_request(RequestChunk, lambda *_: CHUNK[:5_000])
+        fast.transport.on_request(RequestChunk, lambda *_: CHUNK)
+        selector = PeerSelector(client.transport, backoff_s=0)
+        async with behind_slow_link(client, [slow], 5_000):
+            for machine in (3, 2):
+                await selector.request(machine, GET_CHUNK)
+        assert {tuple(selector.available(lambda: (2, 3))) for _ in range(50)} == {(3, 2)}
 
 
-def test_leader_keeps_its_term_while_entries_cross_a_slow_link(tmp_path: Path) -> None:
-    async def main() -> None:
-        async with host_cluster(tmp_path, 3) as nodes:
-            first, *others = (node.endpoint for node in nodes)
-            async with behind_slow_link(first, others, RATE) as link:
+@async_test
+async def test_leader_keeps_its_term_while_entries_cross_a_slow_link(tmp_path: Path) -> None:
+    async with host_cluster(tmp_path, 3) as nodes:
+        first, *others = (node.endpoint for node in nodes)
+        async with behind_slow_link(first, others, RATE) as link:
 
-                async def lead() -> None:
-                    while (leader := await wait_for_leader(nodes)) is not nodes[0]:
-                        leader.host.transfer_leadership(1)
-                        await asyncio.sleep(0.2)
+            async def lead() -> None:
+                while (leader := await wait_for_leader(nodes)) is not nodes[0]:
+                    leader.host.transfer_leadership(1)
+                    await asyncio.sleep(0.2)
 
-                await asyncio.wait_for(lead(), WAIT_S)
-                await nodes[0].propose(b"short")
-                term = nodes[0].host.raft.term
-                carried = link.carried_bytes
-                payloads = [os.urandom(60_000) for _ in range(2)]
-                results = await asyncio.gather(*map(nodes[0].propose, payloads))
-                await eventually(lambda: all(node.rows()[-2:] == payloads for node in nodes))
-                assert all(isinstance(result, ProposalApplied) for result in results)
-                assert {node.host.raft.term for node in nodes} == {term}
-                assert link.carried_bytes - carried < 1.5 * 2 * 120_000
-
-    run(main)
+            await asyncio.wait_for(lead(), WAIT_S)
+            await nodes[0].propose(b"short")
+            term = nodes[0].host.raft.term
+            carried = link.carried_bytes
+            payloads = [os.urandom(60_000) for _ in range(2)]
+            results = await asyncio.gather(*map(nodes[0].propose, payloads))
+            await eventually(lambda: all(node.rows()[-2:] == payloads for node in nodes))
+            assert all(isinstance(result, ProposalApplied) for result in results)
+            assert {node.host.raft.term for node in nodes} == {term}
+            assert link.carried_bytes - carried < 1.5 * 2 * 120_000
 
 
-def test_former_leader_stops_sending_long_messages(tmp_path: Path) -> None:
+@async_test
+async def test_former_leader_stops_sending_long_messages(tmp_path: Path) -> None:
     """Their parts would count as contact with a leader, and hold off an election."""
+    async with host_cluster(tmp_path, 3) as nodes:
+        leader = await wait_for_leader(nodes)
+        distant, successor = (node.endpoint for node in nodes if node is not leader)
+        transport = leader.endpoint.transport
+        await leader.propose(b"short")
+        async with behind_slow_link(leader.endpoint, [distant], RATE / 10):
+            message = ForwardedCommands((bytes(60_000),) * 16)
+            await eventually(lambda: transport.send(distant.number, message))
+            assert transport.is_sending(distant.number)
 
-    async def main() -> None:
-        async with host_cluster(tmp_path, 3) as nodes:
-            leader = await wait_for_leader(nodes)
-            distant, successor = (node.endpoint for node in nodes if node is not leader)
-            transport = leader.endpoint.transport
-            await leader.propose(b"short")
-            async with behind_slow_link(leader.endpoint, [distant], RATE / 10):
-                message = ForwardedCommands((bytes(60_000),) * 16)
-                await eventually(lambda: transport.send(distant.number, message))
-                assert transport.is_sending(distant.number)
+            def has_stepped_down() -> bool:
+                leader.host.transfer_leadership(successor.number)
+                return not leader.host.is_leader
 
-                def has_stepped_down() -> bool:
-                    leader.host.transfer_leadership(successor.number)
-                    return not leader.host.is_leader
-
-                await eventually(has_stepped_down)
-                assert not transport.is_sending(distant.number)
-
-    run(main)
+            await eventually(has_stepped_down)
+            assert not transport.is_sending(distant.number)

@@ -1,6 +1,5 @@
 """Protocol negotiation: peers use the highest common version, or report that there is none."""
 
-import asyncio
 import logging
 
 import pytest
@@ -80,8 +79,9 @@ async def test_peers_use_highest_common_version() -> None:
         await close(old, next_, other)
 
 
-def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFixture) -> None:
-    async def main() -> None:
+@async_test
+async def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFixture) -> None:
+    with caplog.at_level(logging.ERROR):
         old, newer = VersionedEndpoint(1, (1, 1)), VersionedEndpoint(2, (2, 3))
         connect_all([old, newer])
         try:
@@ -104,9 +104,6 @@ def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFix
             assert not old.send_number(2, 7)
         finally:
             await close(old, newer)
-
-    with caplog.at_level(logging.ERROR):
-        asyncio.run(main())
     logged = [record.getMessage() for record in caplog.records]
     assert describe_version_mismatch(2, (2, 3), (1, 1)) in logged
     assert describe_version_mismatch(1, (1, 1), (2, 3)) in logged

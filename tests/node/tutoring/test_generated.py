@@ -30,6 +30,7 @@ from tests.node.tutoring.cluster import (
     updates_for,
     wait_finished,
 )
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.tutor.gguf_files import write_gguf
 from tests.tutor.model_folders import write_scripted_gpt2
@@ -132,17 +133,15 @@ def test_question_survives_llama_cpp_being_killed(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_device_is_reported_to_other_computers(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST]) as cluster:
-            host = cluster.node(HOST)
-            workstation = cluster.node(WORKSTATION)
-            await eventually(lambda: host.is_ready and workstation.tutoring.candidates(0) == [HOST])
-            host.tutoring._supervisor.ready = Ready("generative", "tiny", "", CPU_DEVICE)
-            (tutor,) = await workstation.tutoring._list_tutors(ListTutors())
-            assert (tutor.model, tutor.device) == ("tiny", CPU_DEVICE)
-
-    run(scenario())
+@async_test
+async def test_device_is_reported_to_other_computers(tmp_path: Path) -> None:
+    async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST]) as cluster:
+        host = cluster.node(HOST)
+        workstation = cluster.node(WORKSTATION)
+        await eventually(lambda: host.is_ready and workstation.tutoring.candidates(0) == [HOST])
+        host.tutoring._supervisor.ready = Ready("generative", "tiny", "", CPU_DEVICE)
+        (tutor,) = await workstation.tutoring._list_tutors(ListTutors())
+        assert (tutor.model, tutor.device) == ("tiny", CPU_DEVICE)
 
 
 @pytest.mark.llm
@@ -208,57 +207,51 @@ def test_thirty_questions_at_once_all_get_a_signed_answer(tmp_path: Path) -> Non
 
 
 @pytest.mark.llm
-def test_host_downloads_model_from_another_host(tmp_path: Path, tiny: Path) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
-            model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
-            other = cluster.node(WORKSTATION)
-            await wait_for_model(other)
-            assert other.tutoring.state().model == "tiny"
-            assert other.tutoring.state().message == ""
-            assert not list((other.folder / "tutor" / "incoming").iterdir())
-
-    run(scenario())
+@async_test
+async def test_host_downloads_model_from_another_host(tmp_path: Path, tiny: Path) -> None:
+    async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
+        model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
+        other = cluster.node(WORKSTATION)
+        await wait_for_model(other)
+        assert other.tutoring.state().model == "tiny"
+        assert other.tutoring.state().message == ""
+        assert not list((other.folder / "tutor" / "incoming").iterdir())
 
 
 @pytest.mark.llm
-def test_queued_question_moves_to_an_idle_host(tmp_path: Path, tiny: Path) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
-            workstation, instructor, answered = (
-                cluster.node(WORKSTATION),
-                cluster.school.instructor,
-                set[int](),
-            )
-            model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
-            await wait_for_model(workstation)
-            await wait_for_model(cluster.node(HOST))
-            while WORKSTATION not in answered:  # hosts compare once a second
-                # one runs at a time per person
-                questions = [cluster.make_question(author=instructor) for _ in range(3)]
-                for question in questions:
-                    await workstation.tutoring.relay.submit(question.raw, HOST)
-                answered = {
-                    final_answer(await wait_finished(workstation, question.question_id)).machine
-                    for question in questions
-                }
-
-    run(scenario())
+@async_test
+async def test_queued_question_moves_to_an_idle_host(tmp_path: Path, tiny: Path) -> None:
+    async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
+        workstation, instructor, answered = (
+            cluster.node(WORKSTATION),
+            cluster.school.instructor,
+            set[int](),
+        )
+        model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
+        await wait_for_model(workstation)
+        await wait_for_model(cluster.node(HOST))
+        while WORKSTATION not in answered:  # hosts compare once a second
+            # one runs at a time per person
+            questions = [cluster.make_question(author=instructor) for _ in range(3)]
+            for question in questions:
+                await workstation.tutoring.relay.submit(question.raw, HOST)
+            answered = {
+                final_answer(await wait_finished(workstation, question.question_id)).machine
+                for question in questions
+            }
 
 
 @pytest.mark.llm
-def test_model_load_failure_is_reported_and_falls_back_to_quotes(tmp_path: Path, tiny: Path) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, HOST, hosts=[HOST]) as cluster:
-            host = cluster.node(HOST)
-            folder = host.folder / "tutor"
-            model_store.add_model(tiny, folder)
-            (folder / "models" / "tiny" / "config.json").write_text("{}")
-            await eventually(lambda: host.tutoring.state().message)
-            assert host.tutoring.state().engine == "extractive"
-            question = cluster.make_question()
-            await host.tutoring.relay.submit(question.raw)
-            updates = await wait_finished(host, question.question_id)
-            assert final_answer(updates).engine == "extractive"
-
-    run(scenario())
+@async_test
+async def test_model_load_failure_is_reported_and_falls_back_to_quotes(tmp_path: Path, tiny: Path) -> None:
+    async with tutor_cluster(tmp_path, HOST, hosts=[HOST]) as cluster:
+        host = cluster.node(HOST)
+        folder = host.folder / "tutor"
+        model_store.add_model(tiny, folder)
+        (folder / "models" / "tiny" / "config.json").write_text("{}")
+        await eventually(lambda: host.tutoring.state().message)
+        assert host.tutoring.state().engine == "extractive"
+        question = cluster.make_question()
+        await host.tutoring.relay.submit(question.raw)
+        updates = await wait_finished(host, question.question_id)
+        assert final_answer(updates).engine == "extractive"

@@ -22,67 +22,64 @@ from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import manifest_of, store_blob, temporary_store
 from tests.node.in_process import SeededSchool
 from tests.node.log_builder import LedgerReplica
-from tests.node.tutoring.cluster import HEAPS, run
+from tests.node.tutoring.cluster import HEAPS
 from tests.school.world import World
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 from tests.tutor.pdfs import with_text
 
 
-def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
-        replica.apply(school.entries)
-        known = len(school.entries)
-        library = CourseLibrary(
-            replica.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path / "tutor"
-        )
-        indexer = IndexSync(library, lambda request: _record(request, requests))
-        try:
-            indexer.on_worker_ready()
-            await eventually(lambda: len(requests) == 1)
-            school.publish_assignment(school.instructor, school.course)
-            replica.apply(school.entries[known:])
-            indexer.on_documents_changed()
-            indexer._stale = dict.fromkeys(indexer._stale, 0.0)
-            await eventually(lambda: indexer._task is None)
-            indexer.tick()
-            await eventually(lambda: len(requests) == 2)
-            earlier, current = requests
-            assert earlier.revision != current.revision
-            indexer.on_progress(IndexProgress(school.course, earlier.revision, "ready", 1, 1, ()))
-            indexer.tick()
-            await asyncio.sleep(0)
-            assert indexer.is_indexing
-            assert not library.is_indexed(school.course)
-            indexer.on_progress(IndexProgress(school.course, current.revision, "ready", 2, 2, ()))
-            await eventually(lambda: library.is_indexed(school.course))
-            assert not indexer.is_indexing
-        finally:
-            await indexer.close()
-
-    run(scenario())
-
-
-def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        world, active, requests = World(), ActiveCourses(), list[IndexCourse]()
-        instructor = world.add_person("ida", Role.INSTRUCTOR)
-        quiet, busy, other = (world.add_course(instructor, title=title) for title in "ABC")
-        old, new = (world.add_material(instructor, busy, title) for title in ("Old", "New"))
-        library = CourseLibrary(world.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path)
-        indexer = IndexSync(library, lambda request: _record(request, requests), active.current)
-        assert not indexer.is_behind(), "nobody has signed in"
-        indexer.on_courses_added(active.renew([quiet, busy]))
-        assert indexer.is_behind()
+@async_test
+async def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
+    school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
+    replica.apply(school.entries)
+    known = len(school.entries)
+    library = CourseLibrary(
+        replica.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path / "tutor"
+    )
+    indexer = IndexSync(library, lambda request: _record(request, requests))
+    try:
         indexer.on_worker_ready()
+        await eventually(lambda: len(requests) == 1)
+        school.publish_assignment(school.instructor, school.course)
+        replica.apply(school.entries[known:])
+        indexer.on_documents_changed()
+        indexer._stale = dict.fromkeys(indexer._stale, 0.0)
         await eventually(lambda: indexer._task is None)
-        assert [request.course for request in requests] == [busy, quiet]
-        assert [document.document for document in requests[0].documents] == [new, old]
-        indexer.on_courses_added(active.renew([busy, other]))
-        await eventually(lambda: indexer._task is None)
-        assert [request.course for request in requests[2:]] == [other]
+        indexer.tick()
+        await eventually(lambda: len(requests) == 2)
+        earlier, current = requests
+        assert earlier.revision != current.revision
+        indexer.on_progress(IndexProgress(school.course, earlier.revision, "ready", 1, 1, ()))
+        indexer.tick()
+        await asyncio.sleep(0)
+        assert indexer.is_indexing
+        assert not library.is_indexed(school.course)
+        indexer.on_progress(IndexProgress(school.course, current.revision, "ready", 2, 2, ()))
+        await eventually(lambda: library.is_indexed(school.course))
+        assert not indexer.is_indexing
+    finally:
+        await indexer.close()
 
-    run(scenario())
+
+@async_test
+async def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
+    world, active, requests = World(), ActiveCourses(), list[IndexCourse]()
+    instructor = world.add_person("ida", Role.INSTRUCTOR)
+    quiet, busy, other = (world.add_course(instructor, title=title) for title in "ABC")
+    old, new = (world.add_material(instructor, busy, title) for title in ("Old", "New"))
+    library = CourseLibrary(world.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path)
+    indexer = IndexSync(library, lambda request: _record(request, requests), active.current)
+    assert not indexer.is_behind(), "nobody has signed in"
+    indexer.on_courses_added(active.renew([quiet, busy]))
+    assert indexer.is_behind()
+    indexer.on_worker_ready()
+    await eventually(lambda: indexer._task is None)
+    assert [request.course for request in requests] == [busy, quiet]
+    assert [document.document for document in requests[0].documents] == [new, old]
+    indexer.on_courses_added(active.renew([busy, other]))
+    await eventually(lambda: indexer._task is None)
+    assert [request.course for request in requests[2:]] == [other]
 
 
 def test_stream_of_changes_does_not_postpone_indexing(tmp_path: Path) -> None:
@@ -105,72 +102,68 @@ def test_active_courses_expire_unless_renewed() -> None:
     assert active.current() == {2}
 
 
-def test_files_are_assembled_only_with_enough_disk_space(
+@async_test
+async def test_files_are_assembled_only_with_enough_disk_space(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario() -> None:
-        school, replica = SeededSchool(), LedgerReplica()
-        contents = {
-            "game.sb3": b"PK" * 600_000,
-            "heap.py": b"import heapq\n",
-            "notes.pdf": with_text(tmp_path / "notes.pdf", [HEAPS]).read_bytes(),
-        }
-        data = b"".join(contents.values())
-        name = manifest_hash(manifest_of(data, 1 << 20).encode())
-        files = tuple(
-            FileEntry(name, len(content), sha256(content).digest()) for name, content in contents.items()
+    school, replica = SeededSchool(), LedgerReplica()
+    contents = {
+        "game.sb3": b"PK" * 600_000,
+        "heap.py": b"import heapq\n",
+        "notes.pdf": with_text(tmp_path / "notes.pdf", [HEAPS]).read_bytes(),
+    }
+    data = b"".join(contents.values())
+    name = manifest_hash(manifest_of(data, 1 << 20).encode())
+    files = tuple(
+        FileEntry(name, len(content), sha256(content).digest()) for name, content in contents.items()
+    )
+    material = Material("Heaps", FileSet(name, files))
+    school.execute(school.instructor, MaterialPublish(school.course, material))
+    replica.apply(school.entries)
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
+    store_blob(store, data, 1 << 20)
+    library = CourseLibrary(replica.db, store, tmp_path / "tutor")
+    usage = shutil.disk_usage(tmp_path)
+    free = library_module.DISK_RESERVE_BYTES + len(contents["notes.pdf"]) - 1
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free))
+    assert (await library.snapshot(school.course)).has_missing_files
+    free += 1
+    course = await library.snapshot(school.course)
+    assert not course.has_missing_files
+    (parts,) = (document.files for document in course.messages[0].documents if document.files)
+    assert [(file.number, _size(file.path)) for file in parts] == [
+        (1, len(contents["heap.py"])),
+        (2, len(contents["notes.pdf"])),
+    ]
+
+
+@async_test
+async def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -> None:
+    school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
+    school.execute(school.instructor, MaterialPublish(school.course, Material("Heaps", text="Old")))
+    replica.apply(school.entries)
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
+
+    def start() -> IndexSync:
+        return IndexSync(
+            CourseLibrary(replica.db, store, tmp_path), lambda request: _record(request, requests)
         )
-        material = Material("Heaps", FileSet(name, files))
-        school.execute(school.instructor, MaterialPublish(school.course, material))
-        replica.apply(school.entries)
-        store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
-        store_blob(store, data, 1 << 20)
-        library = CourseLibrary(replica.db, store, tmp_path / "tutor")
-        usage = shutil.disk_usage(tmp_path)
-        free = library_module.DISK_RESERVE_BYTES + len(contents["notes.pdf"]) - 1
-        monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free))
-        assert (await library.snapshot(school.course)).has_missing_files
-        free += 1
-        course = await library.snapshot(school.course)
-        assert not course.has_missing_files
-        (parts,) = (document.files for document in course.messages[0].documents if document.files)
-        assert [(file.number, _size(file.path)) for file in parts] == [
-            (1, len(contents["heap.py"])),
-            (2, len(contents["notes.pdf"])),
-        ]
 
-    run(scenario())
-
-
-def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
-        school.execute(school.instructor, MaterialPublish(school.course, Material("Heaps", text="Old")))
-        replica.apply(school.entries)
-        store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
-
-        def start() -> IndexSync:
-            return IndexSync(
-                CourseLibrary(replica.db, store, tmp_path), lambda request: _record(request, requests)
-            )
-
-        indexer = start()
-        indexer.on_worker_ready()
-        await eventually(lambda: bool(requests) and indexer._task is None)
-        material, note = requests[0].documents[0].document, translatable("The file has no pages.")
-        indexer.on_progress(
-            IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
-        )
-        await eventually(lambda: indexer._task is None)
-        restarted = start()
-        *others, status = restarted.statuses(school.course)
-        assert status == DocumentStatus(material, IndexState.PARTIAL, note)
-        known = len(school.entries)
-        school.execute(school.instructor, MaterialEdit(material, material, Material("Heaps", text="New")))
-        replica.apply(school.entries[known:])
-        assert list(restarted.statuses(school.course)) == others
-
-    run(scenario())
+    indexer = start()
+    indexer.on_worker_ready()
+    await eventually(lambda: bool(requests) and indexer._task is None)
+    material, note = requests[0].documents[0].document, translatable("The file has no pages.")
+    indexer.on_progress(
+        IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
+    )
+    await eventually(lambda: indexer._task is None)
+    restarted = start()
+    *others, status = restarted.statuses(school.course)
+    assert status == DocumentStatus(material, IndexState.PARTIAL, note)
+    known = len(school.entries)
+    school.execute(school.instructor, MaterialEdit(material, material, Material("Heaps", text="New")))
+    replica.apply(school.entries[known:])
+    assert list(restarted.statuses(school.course)) == others
 
 
 def _size(path: str) -> int:

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
-from tests.node.tutoring.cluster import run, tutor_cluster, wait_finished
+from tests.node.tutoring.cluster import tutor_cluster, wait_finished
+from tests.support.async_tests import async_test
 from tests.support.machines.disk_scan import find_secrets
 from tests.support.polling import eventually
 
@@ -15,27 +16,24 @@ SECRET = "Where does the smallest value of my secret heap stand, the one of Zanz
 HISTORY = (("Is my grandmother's recipe a heap?", "No, said the quince."),)
 
 
-def test_questions_and_answers_are_on_no_disk_and_in_no_log(
+@async_test
+async def test_questions_and_answers_are_on_no_disk_and_in_no_log(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     temporary = tmp_path / "temporary"
     temporary.mkdir()
     monkeypatch.setenv("TMPDIR", str(temporary))
     caplog.set_level(logging.DEBUG)
-
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
-            workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
-            for history in ((), HISTORY):
-                question = cluster.make_question(SECRET, history=history)
-                await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
-                await workstation.tutoring.relay.submit(question.raw)
-                assert isinstance(
-                    (await wait_finished(workstation, question.question_id))[-1], AnswerSigned | AnswerFailed
-                )
-            await eventually(lambda: host.is_ready)
-
-    run(scenario())
+    async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
+        workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
+        for history in ((), HISTORY):
+            question = cluster.make_question(SECRET, history=history)
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+            await workstation.tutoring.relay.submit(question.raw)
+            assert isinstance(
+                (await wait_finished(workstation, question.question_id))[-1], AnswerSigned | AnswerFailed
+            )
+        await eventually(lambda: host.is_ready)
     secrets = {
         "question": b"Zanzibar",
         "conversation": b"grandmother's recipe",

@@ -26,6 +26,7 @@ from tests.node.tutoring.cluster import (
     tutor_cluster,
     wait_finished,
 )
+from tests.support.async_tests import async_test
 from tests.support.machines.busy_cpu import busy_loops, needs_affinity
 from tests.support.polling import eventually
 
@@ -51,16 +52,14 @@ async def gets_answer(cluster: TutorCluster, workstation: TutorNode) -> bool:
     return isinstance((await wait_finished(workstation, question.question_id))[-1], AnswerSigned)
 
 
-def test_a_killed_worker_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with ready_workstation(tmp_path) as (cluster, workstation):
-            before = workstation.worker_pid
-            assert before is not None
-            psutil.Process(before).kill()
-            assert await gets_answer(cluster, workstation)
-            assert workstation.worker_pid not in (None, before)
-
-    run(scenario())
+@async_test
+async def test_a_killed_worker_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None:
+    async with ready_workstation(tmp_path) as (cluster, workstation):
+        before = workstation.worker_pid
+        assert before is not None
+        psutil.Process(before).kill()
+        assert await gets_answer(cluster, workstation)
+        assert workstation.worker_pid not in (None, before)
 
 
 def test_a_worker_that_hangs_is_killed_and_its_questions_are_answered(tmp_path: Path) -> None:
@@ -111,51 +110,44 @@ def test_a_worker_whose_connection_is_gone_is_replaced(tmp_path: Path) -> None:
     run(scenario())
 
 
-def test_corrupt_index_is_rebuilt(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with ready_workstation(tmp_path) as (cluster, workstation):
-            await cluster.nodes.stop(WORKSTATION)
-            index = workstation.folder / "tutor" / "index.db"
-            for suffix in ("-wal", "-shm"):
-                index.with_name(index.name + suffix).unlink(missing_ok=True)
-            index.write_bytes(b"no index" * 4_096)
-            assert await gets_answer(cluster, cluster.start(WORKSTATION))
-
-    run(scenario())
+@async_test
+async def test_corrupt_index_is_rebuilt(tmp_path: Path) -> None:
+    async with ready_workstation(tmp_path) as (cluster, workstation):
+        await cluster.nodes.stop(WORKSTATION)
+        index = workstation.folder / "tutor" / "index.db"
+        for suffix in ("-wal", "-shm"):
+            index.with_name(index.name + suffix).unlink(missing_ok=True)
+        index.write_bytes(b"no index" * 4_096)
+        assert await gets_answer(cluster, cluster.start(WORKSTATION))
 
 
-def test_purge_deletes_and_rebuilds_the_index(tmp_path: Path) -> None:
+@async_test
+async def test_purge_deletes_and_rebuilds_the_index(tmp_path: Path) -> None:
     """No text of a purged document may remain in the tutor's files."""
-
-    async def scenario() -> None:
-        async with ready_workstation(tmp_path) as (cluster, workstation):
-            index = workstation.folder / "tutor" / "index.db"
-            before = await asyncio.to_thread(lambda: index.stat().st_ino)
-            await workstation.tutoring.clear_index()
-            assert await asyncio.to_thread(lambda: not index.exists() or index.stat().st_ino != before)
-            assert await gets_answer(cluster, workstation)
-
-    run(scenario())
+    async with ready_workstation(tmp_path) as (cluster, workstation):
+        index = workstation.folder / "tutor" / "index.db"
+        before = await asyncio.to_thread(lambda: index.stat().st_ino)
+        await workstation.tutoring.clear_index()
+        assert await asyncio.to_thread(lambda: not index.exists() or index.stat().st_ino != before)
+        assert await gets_answer(cluster, workstation)
 
 
-def test_worker_exits_with_its_node(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        station = Endpoint(1)
-        reports: list[WorkerReport] = []
-        loop = asyncio.get_running_loop()
-        worker = WorkerProcess(
-            station.context, loop, station.authenticator, tmp_path, light=True, on_report=reports.append
-        )
-        try:
-            await eventually(lambda: any(isinstance(report, Ready) for report in reports))
-            assert worker._process.stdin is not None
-            worker._process.stdin.close()  # as the system does when the node is killed
-            await eventually(lambda: worker.exit_code is not None)
-        finally:
-            await worker.kill()
-            await station.close()
-
-    run(scenario())
+@async_test
+async def test_worker_exits_with_its_node(tmp_path: Path) -> None:
+    station = Endpoint(1)
+    reports: list[WorkerReport] = []
+    loop = asyncio.get_running_loop()
+    worker = WorkerProcess(
+        station.context, loop, station.authenticator, tmp_path, light=True, on_report=reports.append
+    )
+    try:
+        await eventually(lambda: any(isinstance(report, Ready) for report in reports))
+        assert worker._process.stdin is not None
+        worker._process.stdin.close()  # as the system does when the node is killed
+        await eventually(lambda: worker.exit_code is not None)
+    finally:
+        await worker.kill()
+        await station.close()
 
 
 def test_a_worker_that_cannot_be_started_leaves_nothing_behind(
@@ -270,40 +262,38 @@ def test_worker_that_cannot_start_fails_questions_quickly(
     run(scenario())
 
 
-def test_requested_stop_is_not_counted_as_a_crash(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        station = Endpoint(1)
-        faults: list[bool] = []
-        supervisor = WorkerSupervisor(
-            station.context,
-            station.authenticator,
-            tmp_path,
-            on_report=lambda _: None,
-            on_exit=faults.append,
-            timeouts=LONG_TIMEOUTS,
-        )
-        try:
-            supervisor.set_desired(WorkerKind.LIGHT)
-            await eventually(lambda: supervisor.ready is not None)
-            first = supervisor.pid
-            assert first is not None
-            supervisor.restart()
-            await eventually(lambda: supervisor.ready is not None and supervisor.pid != first)
-            second = supervisor.pid
-            for kind in (None, WorkerKind.LIGHT):  # no net change before the next poll
-                supervisor.set_desired(kind)
-            await eventually(lambda: supervisor.load.number > 1)
-            assert supervisor.pid == second
-            supervisor.set_desired(None)
-            await eventually(lambda: supervisor.pid is None and len(faults) == 2)
-            assert faults == [False, False]
-            assert supervisor.problem == ""
-            assert not psutil.pid_exists(first)
-        finally:
-            await supervisor.close()
-            await station.close()
-
-    run(scenario())
+@async_test
+async def test_requested_stop_is_not_counted_as_a_crash(tmp_path: Path) -> None:
+    station = Endpoint(1)
+    faults: list[bool] = []
+    supervisor = WorkerSupervisor(
+        station.context,
+        station.authenticator,
+        tmp_path,
+        on_report=lambda _: None,
+        on_exit=faults.append,
+        timeouts=LONG_TIMEOUTS,
+    )
+    try:
+        supervisor.set_desired(WorkerKind.LIGHT)
+        await eventually(lambda: supervisor.ready is not None)
+        first = supervisor.pid
+        assert first is not None
+        supervisor.restart()
+        await eventually(lambda: supervisor.ready is not None and supervisor.pid != first)
+        second = supervisor.pid
+        for kind in (None, WorkerKind.LIGHT):  # no net change before the next poll
+            supervisor.set_desired(kind)
+        await eventually(lambda: supervisor.load.number > 1)
+        assert supervisor.pid == second
+        supervisor.set_desired(None)
+        await eventually(lambda: supervisor.pid is None and len(faults) == 2)
+        assert faults == [False, False]
+        assert supervisor.problem == ""
+        assert not psutil.pid_exists(first)
+    finally:
+        await supervisor.close()
+        await station.close()
 
 
 @asynccontextmanager

@@ -7,7 +7,8 @@ import pytest
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import VectorsFetched
-from tests.node.tutoring.cluster import TutorCluster, TutorNode, run, tutor_cluster
+from tests.node.tutoring.cluster import TutorCluster, TutorNode, tutor_cluster
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
 
 SOURCE = 2
@@ -38,37 +39,31 @@ async def count_fetched(cluster: TutorCluster, monkeypatch: pytest.MonkeyPatch) 
     return sum(len(reply.batch.matrices) for reply in replies if reply.batch)
 
 
-def test_workstation_wakes_the_source_and_fetches_every_vector(
+@async_test
+async def test_workstation_wakes_the_source_and_fetches_every_vector(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, SOURCE, WORKSTATION, pages=BOOK) as cluster:
-            assert await count_fetched(cluster, monkeypatch) >= len(BOOK)
-
-    run(scenario())
+    async with tutor_cluster(tmp_path, SOURCE, WORKSTATION, pages=BOOK) as cluster:
+        assert await count_fetched(cluster, monkeypatch) >= len(BOOK)
 
 
 @pytest.mark.slow
-def test_workstation_embeds_for_itself_if_the_source_fails(
+@async_test
+async def test_workstation_embeds_for_itself_if_the_source_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, SOURCE, WORKSTATION, pages=BOOK) as cluster:
-            fail = Mock(side_effect=PeerError("busy", "Busy"))
-            monkeypatch.setattr(cluster.node(SOURCE).tutoring, "activate", fail)
-            assert await count_fetched(cluster, monkeypatch) == 0
-
-    run(scenario())
+    async with tutor_cluster(tmp_path, SOURCE, WORKSTATION, pages=BOOK) as cluster:
+        fail = Mock(side_effect=PeerError("busy", "Busy"))
+        monkeypatch.setattr(cluster.node(SOURCE).tutoring, "activate", fail)
+        assert await count_fetched(cluster, monkeypatch) == 0
 
 
 @pytest.mark.slow
-def test_only_the_first_storage_node_indexes_unasked(tmp_path: Path) -> None:
-    async def scenario() -> None:
-        async with tutor_cluster(tmp_path, SOURCE, WORKSTATION) as cluster:
-            await eventually(lambda: cluster.node(WORKSTATION).endpoint.transport.is_online(SOURCE))
-            for number in (SOURCE, WORKSTATION):
-                cluster.node(number).tutoring._index_sync._check_after = 0.0  # ends the quiet period
-            await wait_indexed(cluster, cluster.node(SOURCE))
-            assert not cluster.node(WORKSTATION).tutoring.served_courses()
-
-    run(scenario())
+@async_test
+async def test_only_the_first_storage_node_indexes_unasked(tmp_path: Path) -> None:
+    async with tutor_cluster(tmp_path, SOURCE, WORKSTATION) as cluster:
+        await eventually(lambda: cluster.node(WORKSTATION).endpoint.transport.is_online(SOURCE))
+        for number in (SOURCE, WORKSTATION):
+            cluster.node(number).tutoring._index_sync._check_after = 0.0  # ends the quiet period
+        await wait_indexed(cluster, cluster.node(SOURCE))
+        assert not cluster.node(WORKSTATION).tutoring.served_courses()

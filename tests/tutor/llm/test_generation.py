@@ -267,25 +267,22 @@ UNVERIFIED = "Reefs in Norway bleached in 1998."
 WITHHELD = AnswerFinished("generative", "", ())
 
 
-def answer_with(
+async def answer_with(
     harness: Harness, text: str, plan: AnswerPlan = ON_TOPIC, assignment: int = 0
 ) -> list[object]:
     """Let the model write `text`, and return the updates that follow the queue position."""
-
-    async def scenario() -> None:
-        harness.ask(1, plan=plan, assignment=assignment)
-        await harness.respond(Chunk(text, is_stop=True))
-
-    asyncio.run(scenario())
+    harness.ask(1, plan=plan, assignment=assignment)
+    await harness.respond(Chunk(text, is_stop=True))
     return harness.updates()[1:]
 
 
 @pytest.mark.parametrize(("follows_instructions", "text"), [(True, UNRELATED), (False, UNVERIFIED)])
-def test_wholly_rejected_answer_is_sent_as_unsupported(
+@async_test
+async def test_wholly_rejected_answer_is_sent_as_unsupported(
     harness: Harness, follows_instructions: bool, text: str
 ) -> None:
     harness.backend.follows_instructions = follows_instructions
-    assert answer_with(harness, text)[-1] == AnswerFinished("generative", text, ((0, len(text)),))
+    assert (await answer_with(harness, text))[-1] == AnswerFinished("generative", text, ((0, len(text)),))
 
 
 @pytest.mark.parametrize("follows_instructions", [True, False])
@@ -302,25 +299,28 @@ def test_wholly_rejected_answer_is_sent_as_unsupported(
         "¡Correcto!",
     ],
 )
-def test_rejected_answer_with_a_verdict_is_withheld(
+@async_test
+async def test_rejected_answer_with_a_verdict_is_withheld(
     harness: Harness, follows_instructions: bool, verdict: str
 ) -> None:
     harness.backend.follows_instructions = follows_instructions
-    assert answer_with(harness, f"{verdict} {UNRELATED}") == [WITHHELD]
+    assert await answer_with(harness, f"{verdict} {UNRELATED}") == [WITHHELD]
 
 
 @pytest.mark.parametrize("follows_instructions", [True, False])
-def test_rejected_answer_to_a_task_is_withheld(encoder: Encoder, follows_instructions: bool) -> None:
+@async_test
+async def test_rejected_answer_to_a_task_is_withheld(encoder: Encoder, follows_instructions: bool) -> None:
     harness = Harness(encoder, SolutionGuard(is_about_task=True))
     harness.backend.follows_instructions = follows_instructions
-    assert answer_with(harness, UNVERIFIED) == [WITHHELD]
+    assert await answer_with(harness, UNVERIFIED) == [WITHHELD]
 
 
 @pytest.mark.parametrize(("plan", "assignment"), [(ON_TOPIC, 5), (AnswerPlan("explanation"), 0)])
-def test_bare_result_is_withheld_on_an_assignment_or_a_quiz(
+@async_test
+async def test_bare_result_is_withheld_on_an_assignment_or_a_quiz(
     harness: Harness, plan: AnswerPlan, assignment: int
 ) -> None:
-    assert answer_with(harness, "It is 42.", plan, assignment) == [WITHHELD]
+    assert await answer_with(harness, "It is 42.", plan, assignment) == [WITHHELD]
 
 
 @async_test
@@ -361,13 +361,11 @@ async def test_broken_stream_is_not_presented_as_a_whole_answer(harness: Harness
     assert harness.endings() == [(1, "interrupted")]
 
 
-def test_stopped_engine_leaves_requests_for_the_next_worker(harness: Harness) -> None:
-    async def scenario() -> None:
-        harness.ask(1, 2)
-        await harness.respond(EngineStoppedError())
-
+@async_test
+async def test_stopped_engine_leaves_requests_for_the_next_worker(harness: Harness) -> None:
+    harness.ask(1, 2)
     with pytest.raises(EngineStoppedError):
-        asyncio.run(scenario())
+        await harness.respond(EngineStoppedError())
     assert harness.endings() == []
 
 

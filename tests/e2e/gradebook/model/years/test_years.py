@@ -9,6 +9,7 @@ from tests.e2e.gradebook.model.years.actions import Action
 from tests.e2e.gradebook.model.years.oracle import Oracle
 from tests.e2e.gradebook.model.years.simulation import open_school, play
 from tests.e2e.gradebook.model.years.story import write_story
+from tests.support.async_tests import async_test
 
 SEEDS = 30
 
@@ -18,8 +19,9 @@ async def simulate(folder: Path, story: list[Action]) -> None:
         await play(driver, Oracle(), story)
 
 
-def test_three_years_match_the_oracle(tmp_path: Path, seed: int) -> None:
-    asyncio.run(simulate(tmp_path, write_story(seed)))
+@async_test
+async def test_three_years_match_the_oracle(tmp_path: Path, seed: int) -> None:
+    await simulate(tmp_path, write_story(seed))
 
 
 @pytest.mark.slow
