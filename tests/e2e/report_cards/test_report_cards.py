@@ -418,7 +418,7 @@ async def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Clas
         return not (await omar.status()).quorum
 
     await eventually(has_caught_up)
-    office.kill()
+    office.stop()  # After a crash, it might not know that the new terms were committed.
     second.kill()
     await eventually(is_offline)
     await issue_all(omar, lab.course, year.term, {mia: ReportText("B", "")})
