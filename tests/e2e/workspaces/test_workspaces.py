@@ -48,9 +48,11 @@ STARTER = {"main.py": "start", "data.txt": "1 2 3"}
 class Computers:
     """Signs the first student in at computers that have separate app folders."""
 
-    def __init__(self, room: Classroom, folder: Path) -> None:
-        self.room, self.folder, self.clock = room, folder, SkippingClock()
-        self.assignment = asyncio.run(new_assignment(room, paths=write(folder / "starter", STARTER)))
+    def __init__(self, room: Classroom, folder: Path, assignment_id: int) -> None:
+        self.room = room
+        self.folder = folder
+        self.assignment = assignment_id
+        self.clock = SkippingClock()
 
     async def sign_in(self, computer: str, node: DemoNode | None = None) -> Session:
         link, passphrase = (node or self.room.school.nodes[0]).link, self.room.passphrase("mia")
@@ -73,9 +75,14 @@ class Computers:
         return next(work for work in works if work.row.username == "mia")
 
 
+async def set_up_computers(room: Classroom, folder: Path) -> Computers:
+    assignment_id = await new_assignment(room, paths=write(folder / "starter", STARTER))
+    return Computers(room, folder, assignment_id)
+
+
 @pytest.fixture
 def computers(classroom: Classroom, tmp_path: Path) -> Computers:
-    return Computers(classroom, tmp_path)
+    return asyncio.run(set_up_computers(classroom, tmp_path))
 
 
 @async_test
@@ -385,7 +392,8 @@ async def test_backup_and_erasure_cover_the_files_of_every_checkpoint(computers:
 async def test_work_survives_a_computer_killed_during_sync_and_continues_without_a_quorum(
     lab: Classroom, tmp_path: Path
 ) -> None:
-    computers, (a, b, c) = Computers(lab, tmp_path), lab.school.nodes
+    computers = await set_up_computers(lab, tmp_path)
+    a, b, c = lab.school.nodes
 
     first = await computers.open("C", c)
     b.kill()
