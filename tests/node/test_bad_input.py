@@ -282,8 +282,8 @@ def test_local_api_tolerates_malformed_input(cluster: ProcessCluster) -> None:
             b"",
             b"\x07" + encode_call(1, GetStatus()),
             VERSION,
-            b"\x01\xc1",
-            b"\x01\xdd\xff\xff\xff\xff",
+            VERSION + b"\xc1",
+            VERSION + b"\xdd\xff\xff\xff\xff",
             VERSION + b"\x91" * 5_000,
             VERSION + encode_call(0, GetStatus()),
             VERSION + encode([1, 2, 3]),
@@ -292,7 +292,7 @@ def test_local_api_tolerates_malformed_input(cluster: ProcessCluster) -> None:
             VERSION + encode([1, ["RunQuery", "list_people", [1], -1]]),
         ):
             app.send(frame)
-        app.send_multipart([b"\x01\xc1"] * 50)
+        app.send_multipart([VERSION + b"\xc1"] * 50)
         until(lambda: dropped(target, of_peers=False).get("malformed", 0) >= 54)
         assert dropped(target, of_peers=False)["unknown version"] >= 2
         for _ in range(5_000):
