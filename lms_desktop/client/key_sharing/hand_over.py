@@ -1,7 +1,7 @@
 """Hand courses over to other instructors, with the recovery key if the user does not hold their keys.
 
-Each course changes hands in one command, and what remains to be done is read from the ledger. A hand-over
-that is interrupted at any point is therefore resumed by starting it again.
+Each course's keys change hands in one command, and what remains to be done is read from the ledger. A
+hand-over that is interrupted at any point is therefore resumed by starting it again.
 
 Only the chosen successor gains access. Staff who were reset stay without the key. If a course's key chain is
 broken, so do all its other staff, because whoever forged the key also chose them.
@@ -36,6 +36,8 @@ from lms_desktop.school.courses.key_holders import (
 )
 from lms_desktop.school.people.people import AccountRow, get_person_keys, list_accounts
 from lms_desktop.school.people.recovery_kit import get_course_kit, list_kits
+from lms_desktop.school.report_cards.class_teachers import ClassTeachersSet, list_card_readers
+from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
 from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey
@@ -140,8 +142,25 @@ async def hand_over(
             on_course_done(course, False)
             continue
         staff = _replace_member(staff, leaver, await _load_successor(session, successor))
+        if leaver is not None:
+            await _make_keeper_class_teacher(session, course, successor)
         await _change_staff(session, course, keys, staff, kits)
         on_course_done(course, keys.recovered is not None)
+
+
+async def _make_keeper_class_teacher(session: Session, course_id: int, successor: int) -> None:
+    """Declare that a records keeper who succeeds a class teacher now teaches the class.
+
+    She is already on its staff, so replacing the leaver would leave the class without a teacher. This comes
+    first, because a repeated hand-over skips the courses that the leaver has left.
+    """
+    readers = await session.query(list_card_readers)
+    keeper_ids = {row.person for row in readers if row.course == course_id and row.is_keeper}
+    if successor not in keeper_ids:
+        return
+    for group in await session.query(list_tutor_groups):
+        if group.course == course_id and not group.archived:
+            await _commit(session, ClassTeachersSet(group.cohort, course_id, (successor,)))
 
 
 async def _change_staff(
@@ -158,7 +177,7 @@ async def _change_staff(
         await _commit(session, await _build_change(session, course, keys, staff))
 
 
-async def _commit(session: Session, command: CourseSetStaff) -> None:
+async def _commit(session: Session, command: CourseSetStaff | ClassTeachersSet) -> None:
     """Send a change and wait for it. Without a quorum nothing is queued, so a retry cannot conflict."""
     has_quorum = (await session.status()).quorum
     if not has_quorum or (await session.send(command, label=_("Course staff"))).is_pending:

@@ -25,7 +25,7 @@ from lms_desktop.client.courses.terms import save_terms
 from lms_desktop.client.courses.years import finish_year, load_years
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook.settings import parse_scale
-from lms_desktop.client.key_sharing.hand_over import can_open_keys
+from lms_desktop.client.key_sharing.hand_over import can_open_keys, hand_over
 from lms_desktop.client.people.people import set_active
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.client.records import read_blob
@@ -43,6 +43,7 @@ from tests.support.async_tests import async_test
 from tests.support.courses.attendance import mark_lesson
 from tests.support.grades.gradebook import set_scheme
 from tests.support.grades.report_cards import add_tutor_group, release_all
+from tests.support.grades.terms import define_terms
 
 
 def kit_of(room: Classroom) -> str:
@@ -188,3 +189,26 @@ async def test_a_term_in_another_class_is_shown_if_the_signer_can_read_it(classr
         sheet = await load_card_sheet(reader, course=group, term=spring)
         assert sheet.state(sheet.lines[0]) is CardState.RELEASED
         assert ("Mia Larsen" in sheet.describe_unreadable_terms(sheet.lines)) == (reader is ana)
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["this year", "a finished year"])
+@async_test
+async def test_the_keeper_teaches_a_current_class_that_is_handed_over_to_her(
+    classroom: Classroom, is_finished: bool
+) -> None:
+    admin = classroom.admin
+    tom = await add_instructor(classroom, "Tom")
+    await define_terms(admin)
+    course_id = await add_tutor_group(admin, tom, classroom.students)
+    keeper_id = classroom.instructor.person.number
+    await set_records_keeper(admin, person=keeper_id, recovery_key=kit_of(classroom))
+    if is_finished:
+        await finish_year(admin, (await load_years(admin))[0].id)
+
+    await hand_over(
+        admin, successors={course_id: keeper_id}, leaver=tom.person.number, recovery_key=kit_of(classroom)
+    )
+
+    teacher_ids = [row.person for row in await admin.query(list_class_teachers)]
+    assert teacher_ids == ([] if is_finished else [keeper_id])
+    assert await can_open_keys(classroom.instructor, course=course_id)
