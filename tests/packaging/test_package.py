@@ -541,6 +541,7 @@ def test_school_is_updated_from_the_previous_release(
         asyncio.run(node.restart())
         golden = asyncio.run(fill_school(school))
         node.stop()
+        root.run("chown", "-R", "lms-desktop:", f"/{DATA}/waits")  # The story ends waits as root.
         install(root, "1.deb", "tutor.deb")
         asyncio.run(node.restart())
         asyncio.run(assert_school_is_updated(school, golden))
