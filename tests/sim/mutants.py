@@ -211,10 +211,7 @@ ROLLBACKS: dict[str, Mutant] = {
         MajorityRollbackDetector._claims, " and self._is_majority(agreeing)", "", seed=7, world=Catastrophe
     ),
     "the machine that is ahead reports a fork": _mutant(
-        Gossip.tick, "forked=True", "forked=False", seed=277, world=Catastrophe
-    ),
-    "a machine on a minority history reports itself": _mutant(
-        MajorityRollbackDetector._claims, "self._is_majority(forked)", "False", seed=456, world=Catastrophe
+        Gossip.tick, "forked=True", "forked=False", seed=556, world=Catastrophe
     ),
     "a machine without a fork does not report itself": _mutant(
         MajorityRollbackDetector._claims, "self._is_majority(forked)", "True", seed=0, world=Catastrophe

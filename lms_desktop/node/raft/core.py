@@ -265,7 +265,8 @@ class Raft:
             case CommitReported(term, index):
                 self._election.announced_commit = index
                 if self.log.last.index < index:
-                    self._become_follower(max(self.term, term + 1), None)
+                    safe_term = term if self.log.last.term >= term else term + 1
+                    self._become_follower(max(self.term, safe_term), None)
 
     def _on_stall(self, now: int) -> None:
         self._now = now

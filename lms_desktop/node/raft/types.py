@@ -182,8 +182,12 @@ class SetEligible(Struct, frozen=True):
 class CommitReported(Struct, frozen=True):
     """A peer reported that a voter announced commit index `index` in `term`.
 
-    A server whose log is shorter may also have lost its votes. It skips that term and takes no part in
-    elections until it has caught up, or until an index that it already has is reported.
+    A server whose log is shorter takes no part in elections until it has caught up, or until an index that
+    it already has is reported.
+
+    It may also have lost its vote in `term`, so it skips that term. That is unnecessary if its log has an
+    entry of `term`, because no candidate of `term` has a log that is as up to date (§5.4.1). A server that
+    was merely off therefore does not depose the leader that it last followed.
     """
 
     term: int

@@ -8,6 +8,7 @@ from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
     Appended,
     BootId,
+    CommitReported,
     IgnoreLeader,
     Persisted,
     PersistedState,
@@ -441,3 +442,32 @@ def test_commit_index_change_needs_no_fsync() -> None:
     advisory = [u for u in cluster.updates[2] if u.hard_state is not None and not u.seq]
     assert [u.hard_state.commit for u in advisory if u.hard_state][-1] == cluster.nodes[2].commit_index
     assert all(not u.entries for u in advisory)
+
+
+def test_voter_that_missed_commits_of_its_leaders_term_causes_no_election() -> None:
+    cluster = Cluster()
+    cluster.elect(1)
+    leader = cluster.nodes[1]
+    term = leader.term
+    cluster.partition(1, 2)
+    cluster.propose(1, b"x")
+    cluster.run(300)
+    cluster.start(3)
+
+    cluster.step(3, CommitReported(term, leader.commit_index))
+    cluster.heal()
+    cluster.run(1000)
+
+    assert cluster.commands(3) == [b"x"]
+    assert [raft.term for raft in cluster.nodes.values()] == [term] * 3
+
+
+def test_voter_skips_a_reported_term_in_which_it_may_have_lost_its_vote() -> None:
+    cluster = Cluster()
+    cluster.partition(1, 2)
+    cluster.elect(1)
+    leader = cluster.nodes[1]
+
+    cluster.step(3, CommitReported(leader.term, leader.commit_index))
+
+    assert cluster.nodes[3].term == leader.term + 1
