@@ -111,7 +111,8 @@ class RecordHistory:
             if item_id in in_use:
                 rows.append(in_use[item_id])
             else:
-                rows += await self._session.query(get_version_content, item_id)
+                removed = await self._session.query(get_version_content, item_id)
+                rows += removed
         contents = await self._session.decryptor.decrypt_all_as_staff(rows, kind)
         return {
             item_id: content
