@@ -310,12 +310,25 @@ class Oracle:
         return _mean(totals)
 
     def _readable_earlier(self, signer: str, term: Term, student: str) -> dict[tuple[Course, Term], Weighted]:
-        """Return the year's earlier grades that a signer can read, including those from another class."""
-        return {
+        """Return the year's earlier grades that a signer can read, including those from another class.
+
+        A subject's teacher can read that subject's grades. They count if she can read the whole term.
+        """
+        grades = {
             (course, earlier): _weighted(report)
             for course in self.courses(term.year)
             for (earlier, owner), report in self.books[course].reports.items()
-            if owner == student and earlier < term and signer in self.key_holders(course.school_class)
+            if owner == student and earlier < term
+        }
+        partly_hidden = {
+            earlier
+            for course, earlier in grades
+            if signer not in self.key_holders(course) | self.key_holders(course.school_class)
+        }
+        return {
+            (course, earlier): grade
+            for (course, earlier), grade in grades.items()
+            if signer in self.key_holders(course.school_class) or earlier not in partly_hidden
         }
 
     def _current_report(self, course: Course, term: Term, student: str, override: int | None) -> Report:
