@@ -24,7 +24,7 @@ from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
-from tests.views.clipping import find_clipped_text
+from tests.views.clipping import find_clipped_text, find_sideways_scrolling
 from tests.views.inventory import DIALOGS, MACHINE_BY_USER, reachable_routes
 from tests.views.sample_courses import load_course
 from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
@@ -201,3 +201,12 @@ def test_french_lessons_have_no_clipped_columns(open_app, tour: str) -> None:
     actor.run(TOURS[tour](camera, actor), timeout_s=SEED_TIMEOUT_S)
     assert camera.visited
     assert not camera.problems, format_problems(camera)
+
+
+def test_sidebar_fits_the_names_of_the_schools_pages(open_app, language: str) -> None:
+    actor: Actor = open_app("A")
+    actor.sign_in("ines")
+    actor.window.resize(1024, 512)
+    actor.window.shell.navigate(Route("transcripts"))
+    actor.settle()
+    assert find_sideways_scrolling(actor.window.shell.sidebar) == []

@@ -40,6 +40,7 @@ class ReportTermChoice(DropDown):
 
     def __init__(self, name: str, zone: str) -> None:
         super().__init__(name, _("Term"))
+        self.show_choice_in_tooltip()
         self._zone = zone
 
     def show_terms(self, terms: Sequence[SchoolTerm], preferred: int | None = None) -> SchoolTerm:

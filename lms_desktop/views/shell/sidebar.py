@@ -139,6 +139,7 @@ NAV_ICONS = {name: icon_name for items in NAV_ITEMS.values() for name, _title, i
 
 MIN_WIDTH = 220
 MAX_WIDTH = 320
+SCHOOL_PADDING = 17  # pixels of the sidebar's margins and border
 TITLE_PADDING = 74  # pixels of the sidebar's width that a course title cannot use
 
 
@@ -293,11 +294,16 @@ class Sidebar(QFrame):
         if self._scroll_bar.maximum() > 0:
             padding += self._scroll_bar.sizeHint().width()
         needed = max(map(metrics.horizontalAdvance, self._titles.values()), default=0) + padding
-        self.setFixedWidth(max(MIN_WIDTH, min(needed, window_width // 5, MAX_WIDTH)))
+        self.setFixedWidth(max(self._narrowest_width(), min(needed, window_width // 5, MAX_WIDTH)))
         available = self.width() - padding
         for item, title in self._titles.items():
             elided = metrics.elidedText(title, Qt.TextElideMode.ElideRight, available)
             relabel(item, escape_mnemonics(elided), _("Course {title}").format(title=title))
+
+    def _narrowest_width(self) -> int:
+        """Return a width that fits the school's pages beside a scroll bar. Their names are never elided."""
+        pages = self._school_pages.minimumSizeHint().width()
+        return max(MIN_WIDTH, pages + SCHOOL_PADDING + self._scroll_bar.sizeHint().width())
 
     def set_badge(self, name: str, count: int, description: str) -> None:
         """Set a page's badge. Screen readers announce the count followed by `description`."""

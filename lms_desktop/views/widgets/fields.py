@@ -144,6 +144,10 @@ class DropDown(QComboBox):
         """Let the box shrink to about this length, for names that users chose. The tooltip has the name."""
         self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
         self.setMinimumContentsLength(characters)
+        self.show_choice_in_tooltip()
+
+    def show_choice_in_tooltip(self) -> None:
+        """Keep the current choice in the tooltip, in case a narrow window elides it."""
         self.currentTextChanged.connect(lambda text: self.setToolTip(plain_tooltip(text)))
         self.setToolTip(plain_tooltip(self.currentText()))
 
