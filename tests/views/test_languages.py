@@ -13,6 +13,7 @@ from lms_desktop import i18n
 from lms_desktop.client.session import Role
 from lms_desktop.demo.launcher import window as launcher
 from lms_desktop.resources import resource
+from lms_desktop.trust import receipts
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.tables import PADDING, Table
@@ -210,3 +211,19 @@ def test_sidebar_fits_the_names_of_the_schools_pages(open_app, language: str) ->
     actor.window.shell.navigate(Route("transcripts"))
     actor.settle()
     assert find_sideways_scrolling(actor.window.shell.sidebar) == []
+
+
+def test_my_work_fits_the_widest_receipt_code(
+    open_app, language: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(receipts, "short_code", lambda *_arguments: "WWWW-WWWW")
+    actor: Actor = open_app("B")
+    actor.sign_in("mia")
+    actor.window.resize(1024, 768)
+    actor.window.shell.navigate(Route("grades"))
+    actor.settle()
+    (submitted,) = (row for row in actor.page.table.rows.rows if row.title == "Search by Halves")
+    actor.page.table.select(submitted.assignment)
+    actor.wait_for_text("WWWW-WWWW")
+    actor.settle()
+    assert find_sideways_scrolling(actor.page) == []

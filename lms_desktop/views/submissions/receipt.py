@@ -177,6 +177,12 @@ class ReceiptCard(Card):
             state = stored_text(len(receipt.stored_on))
         code = label(receipt.short_code, "title", selectable=True)
         code.setAccessibleName(_("Receipt code {short_code}").format(short_code=receipt.short_code))
+        copy = icon_button(
+            "copy",
+            "receipt.copy",
+            _("Copy receipt code"),
+            lambda: self._copy(receipt.short_code, _("Receipt code copied")),
+        )
         names = summarize_names([file.name for file in receipt.details.files])
         file = _("{file_name}, version {version}, {size}").format(
             file_name=names, version=version.number, size=format_size(version.size)
@@ -205,16 +211,11 @@ class ReceiptCard(Card):
                     gap=12,
                     stretch=1,
                 ),
-                hbox(
-                    vbox(label(_("RECEIPT"), "eyebrow"), code, gap=0),
-                    icon_button(
-                        "copy",
-                        "receipt.copy",
-                        _("Copy receipt code"),
-                        lambda: self._copy(receipt.short_code, _("Receipt code copied")),
-                    ),
-                    None,
+                # The width of the code depends on its letters, so the button may need a line of its own.
+                FlowLayout(
+                    wrap_layout(hbox(vbox(label(_("RECEIPT"), "eyebrow"), code, gap=0), copy)),
                     button(_("Sign out"), "receipt.sign_out", on_click=context.sign_out),
+                    first_at_left=True,
                 ),
                 hbox(
                     IconLabel(icon_name, tone, 18),
