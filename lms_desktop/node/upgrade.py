@@ -33,7 +33,7 @@ from lms_desktop.node.recovery.installation import STAGING_FOLDER
 from lms_desktop.node.snapshots.migration import migrate_snapshot
 from lms_desktop.node.snapshots.producer import last_snapshot_point, stage_snapshot
 from lms_desktop.node.storage import database, migrations
-from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage, disk_full_error
+from lms_desktop.node.storage.log_storage import CACHE_KIB, LEDGER_FILE, LogStorage, disk_full_error
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.protocol.consensus import Entry
@@ -126,7 +126,8 @@ async def open_storage(
         with ExitStack() as stack, ExitStack() as on_failure:
             others = []
             old_ledger = None
-            for path, scripts in list(_outdated_stores(folder)):
+            outdated = list(_outdated_stores(folder))
+            for path, scripts in outdated:
                 if path.name == LEDGER_FILE:
                     old_ledger = _copy_schema(path, stack)
                 else:
@@ -134,6 +135,8 @@ async def open_storage(
                     _migrate_unless_corrupt(others[-1], path, scripts)
             storage = LogStorage.open(folder)
             on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
+            if outdated:
+                _require_space_to_commit(folder, [storage.db, *others])
             are_tables_current = tables.are_current(storage.db)
             if not are_tables_current and (target := replay_target(storage.db)):
                 await replay(storage, *target, snapshot_interval, on_progress)
@@ -150,6 +153,29 @@ async def open_storage(
         if is_full and check_versions(folder):
             raise _no_space_error(folder) from error
         raise
+
+
+def _require_space_to_commit(folder: Path, databases: Sequence[sqlite3.Connection]) -> None:
+    """Raise `DiskFullError` unless the open transactions can all be committed and checkpointed.
+
+    SQLite reports success even if the checkpoint after a commit fills the disk. The previous release would
+    then refuse the ledger, and this one would have no room to commit the other databases or to start.
+    """
+    needed = _MIN_FREE_BYTES
+    for db in databases:
+        if db.in_transaction:
+            needed += _space_to_commit(db)
+    if shutil.disk_usage(folder).free < needed:
+        raise disk_full_error(folder / LEDGER_FILE)
+
+
+def _space_to_commit(db: sqlite3.Connection) -> int:
+    """Return an upper bound for the bytes that a commit and its checkpoint add to a database's files."""
+    (file,) = db.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
+    (size,) = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()
+    growth = max(size - Path(file).stat().st_size, 0)
+    cached = min(size, CACHE_KIB << 10)  # The other changes are already in the write-ahead log.
+    return int(growth + cached)
 
 
 def _copy_schema(path: Path, stack: ExitStack) -> sqlite3.Connection | None:
@@ -295,7 +321,7 @@ def _no_space_error(folder: Path) -> DiskFullError:
             location=str(folder),
             hint=translatable(
                 "No data was lost. Free up {size} MB and try again, or use version {version}.",
-                size=max(_space_needed(folder), _MIN_FREE_BYTES) // 1_000_000 + 1,
+                size=(_space_needed(folder) + _MIN_FREE_BYTES) // 1_000_000 + 1,
                 version=migrations.read_program(db),
             ),
         )

@@ -167,6 +167,20 @@ def test_disk_too_full_to_open_a_database_names_the_version(
     assert contents(folder) == before
 
 
+def test_migration_is_undone_if_the_disk_has_no_room_for_its_checkpoint(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before = contents(folder)
+    usage = shutil.disk_usage(folder)._replace(free=3_000_000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    with (
+        ledger_migrations(ADD_INDEX, NEW_TABLE),
+        pytest.raises(DiskFullError, match=f"version {PREVIOUS}"),
+    ):
+        update(folder, forbid_replay)
+    assert contents(folder) == before
+
+
 def test_next_start_resumes_the_archives_and_replays_a_refused_one_only_once(
     folder: Path, tmp_path: Path
 ) -> None:
