@@ -132,7 +132,7 @@ async def open_storage(
                     old_ledger = _copy_schema(path, stack)
                 else:
                     others.append(stack.enter_context(closing(sqlite3.connect(path))))
-                    _migrate_unless_corrupt(others[-1], path, scripts)
+                    _migrate_unless_corrupt(others[-1], path, scripts, _last_program(folder))
             storage = LogStorage.open(folder)
             on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
             if outdated:
@@ -221,10 +221,23 @@ async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> N
                     refused.touch()
 
 
-def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequence[str]) -> None:
+def _last_program(folder: Path) -> str | None:
+    """Return the release that last opened the data, or None if the ledger is unreadable.
+
+    The other databases name the release that last migrated them, which may be too old for the ledger.
+    """
+    path = folder / LEDGER_FILE
+    with suppress(OSError, sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
+        return migrations.read_program(db)
+    return None
+
+
+def _migrate_unless_corrupt(
+    db: sqlite3.Connection, path: Path, scripts: Sequence[str], previous_program: str | None
+) -> None:
     try:
         db.executescript("PRAGMA synchronous=FULL; PRAGMA secure_delete=ON")
-        migrations.migrate(db, path, scripts)
+        migrations.migrate(db, path, scripts, previous_program)
     except sqlite3.DatabaseError as error:
         if not database.is_corruption(error):
             raise

@@ -181,6 +181,19 @@ def test_migration_is_undone_if_the_disk_has_no_room_for_its_checkpoint(
     assert contents(folder) == before
 
 
+def test_failed_migration_of_another_store_names_the_version_of_the_ledger(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The release that last migrated the outbox may be too old for the ledger."""
+    with ledger_migrations(ADD_INDEX):
+        update(folder)
+        before = contents(folder)
+        monkeypatch.setitem(upgrade.STORES, outbox_db.FILE_NAME, (*outbox_db.MIGRATIONS, "DROP TABLE absent"))
+        with pytest.raises(DataVersionError, match=f"Install version {__version__} again"):
+            update(folder)
+    assert contents(folder) == before
+
+
 def test_next_start_resumes_the_archives_and_replays_a_refused_one_only_once(
     folder: Path, tmp_path: Path
 ) -> None:

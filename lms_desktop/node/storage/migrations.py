@@ -40,8 +40,13 @@ The other pending derived scripts are skipped, because they may need that data.
 """
 
 
-def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> None:
+def migrate(
+    db: sqlite3.Connection, path: Path, migrations: Sequence[str], previous_program: str | None = None
+) -> None:
     """Run any scripts that `db` lacks, in one new transaction that the caller must commit.
+
+    Args:
+        previous_program: The release to install if a script fails. By default, the one that `db` names.
 
     Raises:
         DataVersionError: This release cannot open the database, or a script failed. Close `db` to undo it.
@@ -59,7 +64,7 @@ def migrate(db: sqlite3.Connection, path: Path, migrations: Sequence[str]) -> No
     except sqlite3.DatabaseError as error:
         if not version or error.sqlite_errorcode & 0xFF not in _SCRIPT_ERRORS:
             raise
-        raise update_failed_error(db, path, str(error)) from error
+        raise update_failed_error(db, path, str(error), previous_program) from error
     record_program(db)
 
 
@@ -137,8 +142,10 @@ def too_new_error(db: sqlite3.Connection, path: Path) -> DataVersionError:
     )
 
 
-def update_failed_error(db: sqlite3.Connection, path: Path, reason: Text) -> DataVersionError:
-    """Roll back a failed migration or replay, and build its error."""
+def update_failed_error(
+    db: sqlite3.Connection, path: Path, reason: Text, previous_program: str | None = None
+) -> DataVersionError:
+    """Roll back a failed migration or replay, and build its error. See `migrate` for `previous_program`."""
     db.rollback()
     return DataVersionError(
         translatable(
@@ -147,7 +154,7 @@ def update_failed_error(db: sqlite3.Connection, path: Path, reason: Text) -> Dat
         location=str(path),
         hint=translatable(
             "Nothing was changed. Install version {version} again, then run “lms-desktop doctor”.",
-            version=read_program(db),
+            version=previous_program or read_program(db),
         ),
     )
 
